@@ -17,6 +17,7 @@ from apps.runs.approvals import ApprovalNeeded
 from apps.runs.filters import number
 from apps.runs.models import Run
 from apps.targets.models import Target
+from engine.assessment._proof import situations
 from engine.errors import EngineError
 
 ALL = Finding.objects.select_related("target__environment", "assignee")
@@ -76,6 +77,7 @@ def finding(request: HttpRequest, pk: int) -> HttpResponse:
     context |= {
         "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
         "sides": sides,
+        "situation": situations.SITUATIONS.get(situations.of(found)),
         "command": traced.verify_command(row.target.name, row.key) if found.shown_by else "",
         "call_map": _findings.call_path(row),
         "history": history,

@@ -10,11 +10,12 @@ class AssessmentsConfig(AppConfig):
         from apps.assessments import _findings, keeping, services
         from apps.reports.trials import CORRECTIONS
         from apps.runs.approvals import ON_ASSESSMENT
-        from apps.runs.outcomes import ON_VERDICT
+        from apps.runs.outcomes import BEFORE_RUN, ON_VERDICT
         from apps.runs.retention import NEEDED
         from apps.targets.services import BEFORE_DELETION
 
         ON_ASSESSMENT.append(services.follow_approval)
+        BEFORE_RUN.append(_findings.adjust)
         ON_VERDICT.append(_findings.store)
         CORRECTIONS.append(_findings.corrected)
         NEEDED.append(keeping.needed_runs)

@@ -8,7 +8,7 @@ from django.db import transaction
 from django.db.models import Q
 from django.utils import timezone
 
-from apps.assessments import _sources
+from apps.assessments import _sources, _trials
 from apps.assessments.models import Assessment, Finding, FindingEvent, Source
 from apps.audit.log import record
 from apps.audit.models import Entry
@@ -17,6 +17,7 @@ from apps.runs.involved import Involved
 from apps.runs.models import Run
 from apps.targets.models import Target
 from engine.assessment import Plan, Try, reading
+from engine.assessment._proof import clean_runs, situations
 from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
@@ -56,20 +57,29 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
             if not (row.checks.exists() or row.sources.filter(is_assessment=False).exists()):
                 row.delete()  # stored at a stop, before the run that found its cause
         elif row.state != State.CLOSED:
-            _clear(row, assessment, plan, tries)
+            _clear(row, assessment, report, plan, tries)
 
 
-def _clear(row: Finding, assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
+def _clear(row: Finding, assessment: Assessment, report: Report, plan: Plan, tries: Sequence[Try]) -> None:
     waiting = {s: as_named(s, names_in(assessment)) for s in _sources.of(row) if not s.cleared_at}
-    if passed := [source for source, found in waiting.items() if _has_passed(found, plan, tries)]:
+    passed = [source for source, found in waiting.items() if _is_fixed(source, found, report, plan, tries)]
+    if passed:
         proof = next((t for t in reversed(tries) if _has_passed(waiting[passed[0]], plan, [t])), tries[-1])
         _sources.clear(row, passed, Run.objects.defer("result").get(pk=proof.run), assessment)
 
 
+def _is_fixed(source: Source, found: Found, report: Report, plan: Plan, tries: Sequence[Try]) -> bool:
+    """The passes of several assessments add up for a finding that depends on timing."""
+    if not _has_passed(found, plan, tries):
+        return False
+    later = [each for each in report.clean_runs if int(each.run) > int(found.run)]
+    return not situations.of(found) or _trials.add_passes(source, clean_runs.proof(found, later).trials)
+
+
 def _has_passed(found: Found, plan: Plan, tries: Sequence[Try]) -> bool:
-    """A resumed assessment may have runs that are older than the one which showed the finding."""
+    """Even if by luck. A resumed assessment may have runs that are older than the one which showed the finding."""
     later = [tried for tried in tries if int(tried.run) > max(map(int, (found.run, *found.runs)))]
-    return bool(later) and reading.passed(found, plan, later)
+    return bool(later) and reading.passed(replace(found, situation=""), plan, later)
 
 
 def _record_found(row: Finding | None, found: Found, assessment: Assessment, tries: Sequence[Try]) -> None:

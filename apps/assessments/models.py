@@ -220,6 +220,7 @@ class Source(models.Model):
     fault = models.CharField(max_length=50, blank=True)
     cleared_by = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="+")
     cleared_at = models.DateTimeField(null=True)
+    trials = models.JSONField(null=True, help_text="its later runs, if the finding depends on timing")
 
     objects = VisibleManager()
 
@@ -228,6 +229,20 @@ class Source(models.Model):
 
     def __str__(self) -> str:
         return f"finding {self.finding_id} in run {self.run_id}"
+
+
+class Repeat(models.Model):
+    """The run by which Verify fix recreates the situation of a finding, or the approval that will start that run."""
+
+    finding = models.OneToOneField(Finding, models.CASCADE, primary_key=True, related_name="+")
+    run = models.ForeignKey("runs.Run", models.CASCADE, null=True, related_name="+")
+    approval = models.ForeignKey("runs.Approval", models.CASCADE, null=True, related_name="+")
+    number = models.PositiveSmallIntegerField(default=1, help_text="of the run in this verification")
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"repeat {self.number} of finding {self.finding_id}"
 
 
 class FindingEvent(models.Model):

@@ -13,6 +13,7 @@ from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_charts import Drawing
 from apps.runs.models import Run
 from engine.assessment import _wording, result
+from engine.assessment._proof import clean_runs
 from engine.assessment.plan_parts import CALLS
 
 
@@ -99,6 +100,12 @@ def _linked(assessment: Assessment, every: Sequence[Card]) -> set[str]:
     return set(map(str, Run.objects.filter(attempt__assessment__in=keys).values_list("pk", flat=True)))
 
 
+def _not_seen(verified: Finding | None, report: result.Report) -> str:
+    """`Not seen in 3 runs`, if these may have passed by luck."""
+    proof = clean_runs.proof(verified.shown, report.clean_runs) if verified else None
+    return proof.summary if proof and proof.situation and proof.passes else ""
+
+
 def context(assessment: Assessment) -> dict[str, object]:
     report, waits = services.report_of(assessment), assessment.state == Assessment.State.WAITING
     waits = waits and not has_answered(assessment, services.current_run(assessment))
@@ -124,6 +131,7 @@ def context(assessment: Assessment) -> dict[str, object]:
         "matrix": pages_matrix.rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
         "linked": _linked(assessment, every),
+        "not_seen": _not_seen(assessment.finding, report),
         "closed": assessment.closed_findings.all(),
         "restartable": services.restartable(assessment) if waits else (),
         "is_repeated": assessment.finding_id is None

@@ -174,7 +174,8 @@ def _go_on(assessment: Assessment) -> None:
         "steps": assessment.steps,
         **{name: value for name, value in assessment.options.items() if value and value != USUAL.get(name)},
     }
-    details.pop("calls", None)  # readers of the audit log may belong to another team
+    for private in ("calls", "verifies"):  # readers of the audit log may belong to another team
+        details.pop(private, None)
     changes = {name: [None, value] for name, value in details.items()} if is_new else {}
     record(action, "assessment", str(assessment), changes, by=assessment.by)
     if assessment.state != State.WAITING:

@@ -25,7 +25,7 @@ from engine.json_object import Json
 FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
     "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
-    "label", "experiment", "fault_kinds", "action", "code", "state", "only_with",
+    "label", "experiment", "fault_kinds", "action", "code", "state", "only_with", "situation", "met",
 })  # fmt: skip
 HIDDEN_CALL = "(hidden)"
 

@@ -18,7 +18,7 @@ from apps.accounts.models import Team
 from apps.accounts.visibility import everything
 from apps.experiments._faults import other_services
 from apps.journeys import surroundings
-from apps.runs import involved, transitions, worker_shutdown
+from apps.runs import involved, outcomes, transitions, worker_shutdown
 from apps.runs.halt import reconcile
 from apps.runs.injections import state_directory
 from apps.runs.models import Run
@@ -91,6 +91,8 @@ def why_waiting(run: Run) -> str:
 
 def _perform(run: Run, recorder: Recorder, perform: Perform) -> Result:
     experiment = Experiment.from_dict(run.version.document)
+    for adjust in outcomes.BEFORE_RUN:
+        experiment = adjust(run, experiment)
     others = other_services.checked(run.version, run.target)
     for service in others:  # it may have changed in the queue
         rights.refuse_unlisted(service.privileges())

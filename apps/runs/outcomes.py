@@ -9,6 +9,7 @@ from apps.accounts.visibility import everything
 from apps.runs.models import Figures, Outcome, Run
 from apps.targets.models import Target
 from apps.targets.services import dependent_keys, needed_by
+from engine.experiment import Experiment
 from engine.json_object import Json
 from engine.judge.journey_effects import is_of_effect
 from engine.judge.result import Result
@@ -17,6 +18,7 @@ from engine.verdict import Judgement, Verdict, worst
 MAX_RUNS = 60  # of a service that count, the newest
 OF_THE_RUN = ("in effect", "measured")  # judgements without which no service has passed
 ON_VERDICT: list[Callable[[int], None]] = []  # other apps add what follows from the result of a run
+BEFORE_RUN: list[Callable[[Run, Experiment], Experiment]] = []  # and how they adjust its experiment
 
 
 def announce(run_id: int) -> None:

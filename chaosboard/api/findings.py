@@ -84,6 +84,10 @@ class Finding(Schema):
     experiment: int | None = Field(alias="experiment_id", description="of `run`; null for an assessment's")
     closed_by: int | None = Field(alias="closed_by_id", description="the run that verified the fix")
     assignee: str | None = Field(None, alias="assignee.username")
+    situation: str | None = Field(
+        alias="shown.situation",
+        description="what the fault must meet, such as job; empty if timing doesn't matter",
+    )
     call: str = Field(alias="shown.call", description="the single call whose fault showed it")
     shown_by: list[str] = Field(
         alias="shown.shown_by", description="each journey, call and fault that `verify` repeats"

@@ -1,5 +1,6 @@
 """Which services a run has left broken, and the words for it."""
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from engine import text
@@ -7,6 +8,7 @@ from engine.assessment import paths
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._stopped import final_exits
 from engine.assessment.plan_parts import Plan, Step
+from engine.assessment.question_answers import stays_broken
 from engine.judge.result import Result
 from engine.target import WORKER
 
@@ -14,6 +16,28 @@ from engine.target import WORKER
 class Broken(NamedTuple):
     services: tuple[str, ...]
     sentence: str  # without a period
+
+
+def now(
+    plan: Plan, step: Step, result: Result, since: Sequence[tuple[Step, Result]], restarted: set[str]
+) -> Broken:
+    """As `after`, with what the failed runs `since` that one have seen.
+
+    A run may reset connections before its first fault, and so break the callers of its own step.
+    """
+    earlier = after(plan, step, result, restarted)
+    gone = since[-1][1].not_running
+    if gone and stays_broken(result) and set(gone) == set(earlier.services):
+        return earlier  # which also names the fault
+    if gone:
+        return Broken(gone, f"{text.join(gone)} {'is' if len(gone) == 1 else 'are'} no longer running")
+    resetting = (own for own, run in since if own.questions and run.own_load and run.own_load.reset)
+    if names := tuple(dict.fromkeys(name for own in resetting for name in own.callers)):
+        suspects = tuple(dict.fromkeys([*names, *earlier.services]))
+        return Broken(
+            suspects, f"The application fails since chaosboard reset the connections of {text.join(names)}"
+        )
+    return earlier
 
 
 def after(plan: Plan, step: Step, result: Result, restarted: set[str]) -> Broken:

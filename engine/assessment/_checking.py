@@ -9,6 +9,7 @@ from engine._causes import cause_of
 from engine.assessment import _key_suffixes, sign
 from engine.assessment._call_question import outcomes as of_table
 from engine.assessment._call_question.observed import Part
+from engine.assessment._proof import situations
 from engine.assessment.kinds import severity
 from engine.assessment.observations import Observation
 from engine.assessment.question_answers import _FOR_JOURNEY
@@ -181,4 +182,5 @@ def _sign(kind: str, observation: Observation, found: Found) -> Sign:
     )
     if (harm := HARM_IN_DOUBT if found.call and found.is_risk else found.harm) is not None:
         finding = replace(finding, harm=harm, severity=severity(harm))
+    finding = replace(finding, situation=situations.behind(finding, observation))
     return Sign(finding, found.is_certain or found.is_risk, found.symptom_of, directness=found.directness)

@@ -12,6 +12,7 @@ from engine import plugins, text
 from engine.assessment import _key_suffixes, _old_formats, kinds, rules
 from engine.assessment._coverage import single_calls
 from engine.assessment._coverage.table import row_of
+from engine.assessment._proof import clean_runs
 from engine.assessment.plan_parts import ALL_CALLS, NotTested
 from engine.assessment.questions import Trait
 from engine.assessment.reporting import concluded
@@ -173,6 +174,7 @@ def _finding(entry: dict[str, Any], place: str) -> Finding:
         question=_text(entry, "question", place),
         covers=tuple(map(str, covers)) if isinstance(covers, list) else (),
         effect=_text(entry, "effect", place),
+        situation=None if entry.get("situation") is None else _text(entry, "situation", place),
         fault_duration=duration if isinstance(duration, int | float) else 0.0,
         class_=RISK if entry.get("class") == RISK else DEFECT,
         location=location if location.isprintable() and _LOCATION.fullmatch(location) else None,
@@ -234,7 +236,7 @@ def compared(report: Report, baseline: Report) -> Report:
             explained.add((cell.service, cell.dependency))
     present = {name for f in (*findings.values(), *report.unconfirmed) for name in (f.key, *f.covers)}
     absent = [finding for finding in baseline.findings if not _is_among(finding, present)]
-    fixed = [finding for finding in absent if any(cleared.closes(finding) for cleared in report.cleared)]
+    fixed = [finding for finding in absent if _is_fixed(finding, report)]
     gaps = [gap for finding in absent if finding not in fixed and (gap := _still_open(finding, report))]
     settled = {name for f in findings.values() for name in (f.key, *f.covers)} | {f.key for f in fixed}
     still_open = {f.key: replace(f, new=False) for f in baseline.findings if not _is_among(f, settled)}
@@ -256,6 +258,11 @@ def compared(report: Report, baseline: Report) -> Report:
     return concluded(replace(report, findings=tuple(ranked), kinds=states, fixed=tuple(fixed)))
 
 
+def _is_fixed(finding: Finding, report: Report) -> bool:
+    is_clear = any(cleared.closes(finding) for cleared in report.cleared)
+    return is_clear and clean_runs.rule_out_luck(finding, report.clean_runs)
+
+
 def _marked(row: CoverageRow, findings: Iterable[Finding]) -> CoverageRow:
     """A row that no rule objected to may have a finding now, because the baseline had a better result."""
     keys = tuple(f.key for f in findings if (f.step, f.run, f.journey) == (row.step, row.run, row.journey))
@@ -270,6 +277,9 @@ def _still_open(finding: Finding, report: Report) -> NotTested | None:
     """Says why a finding of the baseline is neither found nor fixed. Returns None if its fault was not injected."""
     if finding.kind not in rules.REGISTRY:
         why, remedy = "this version has no such rule", "Install its plug-in, or upgrade chaosboard."
+    elif (proof := clean_runs.proof(finding, report.clean_runs)).situation and proof.passes:
+        why = f"it was {text.uncapitalize(proof.summary)}. {proof.reason.removesuffix('.')}"
+        remedy = "To prove a fix, use --verify. If that can't tell, raise the rate of the journey."
     elif finding.step in report.tested:
         why, remedy = (
             "no run could rule it out",

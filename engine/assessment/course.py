@@ -6,18 +6,19 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from engine import text
-from engine.assessment import _blind_checks, _broken, _order, _quick, reading
+from engine.assessment import _blind_checks, _broken, _checking, _order, _quick, reading
 from engine.assessment._call_question import continuing
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._coverage import planned, single_calls
 from engine.assessment._coverage.table import Table
+from engine.assessment._proof import clean_runs
 from engine.assessment._stopped import first_stop
 from engine.assessment.course_record import MAX_FAILURES, Record, has_begun
 from engine.assessment.observations import observations
 from engine.assessment.plan_parts import CHECK, CONTINUE, NotTested, Plan, Step, Try
 from engine.assessment.question_answers import left_blocked, left_exited, stays_broken
 from engine.assessment.questions import is_search, next_search_step
-from engine.assessment.result import CoverageRow
+from engine.assessment.result import CoverageRow, Finding
 from engine.experiment.reader import shown
 from engine.judge.result import Result
 
@@ -122,9 +123,23 @@ def _upcoming(plan: Plan, record: Record) -> Action:
         with suppress(KeyError):  # a quick plan may lack the hang that confirms a held call
             if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
                 return Action(RUN, step, "Again, to confirm a surprising result.")
+    if unproven := _unproven(plan, record):
+        return Action(RUN, unproven, "Again, to rule out luck.")
     if (calls := _undecided_calls(plan, record)) and (plan.has_baseline or not _has_defect(plan, record)):
         return Action(RUN, calls, "The single calls that have no result yet.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)
+
+
+def _unproven(plan: Plan, record: Record) -> Step | None:
+    """Returns the step of a verification whose runs have all passed, but perhaps by luck."""
+    if not (plan.verifies and plan.steps):
+        return None
+    step, history = plan.steps[0], observations(plan, record.tries)
+    finding = Finding(**plan.verifies.to_dict(), service="", dependency="", text="", run="", step=step.key)
+    proof = clean_runs.proof(finding, clean_runs.of(_checking.check_all(history)))
+    made = len({observation.run for observation in history})
+    is_open = len(proof.passes) == made and proof.needs_run(made)
+    return step if is_open and record.may_repeat(step) and not record.breaks(step) else None
 
 
 def _undecided_calls(plan: Plan, record: Record) -> Step | None:
@@ -173,10 +188,10 @@ def _repair(plan: Plan, record: Record) -> Action | None:
     )
     if _is_restart(since[-1][0]):
         return Action(RUN, check)
-    if checks[-1].doubt and not _broken.crashed(last):
+    if checks[-1].doubt and not (checks[-1].not_running or _broken.crashed(last)):
         return Action(WAIT, check, f"Can't tell whether the application works: {checks[-1].doubt}.")
     restarted = {step.service for step, _ in since if _is_restart(step)}
-    suspects, why = _broken.after(plan, cause, last, restarted)
+    suspects, why = _broken.now(plan, cause, last, since, restarted)
     if restart := _restart(plan, record, cause, [name for name in suspects if name not in restarted]):
         return Action(RUN, restart, f"{why}.")
     starts = [record.failed_starts[name] for name in suspects if name in record.failed_starts]

@@ -63,6 +63,16 @@ class Known(JsonObject):
 
 
 @dataclass(frozen=True)
+class Verified(JsonObject):
+    """The finding whose situation an assessment recreates. The fields are those of the finding."""
+
+    kind: str
+    journey: str
+    effect: str
+    situation: str
+
+
+@dataclass(frozen=True)
 class Options(JsonObject):
     """What a person has chosen, and what guard rails allow."""
 
@@ -81,6 +91,7 @@ class Options(JsonObject):
     known: Annotated[Known | None, "test only what has changed since; null to test all"] = None
     budget: Annotated[float, "with `known`: seconds for faults on the calls that have not changed"] = 0.0
     has_baseline: Annotated[bool, "whether a baseline may accept the defects that are found"] = False
+    verifies: Annotated[Verified | None, "a finding that depends on timing"] = None
 
 
 @dataclass(frozen=True)
@@ -289,6 +300,7 @@ class Plan(JsonObject):
     has_baseline: Annotated[bool, "whether it may pass with known defects, and so tries all single calls"] = (
         False
     )
+    verifies: Annotated[Verified | None, "its step is repeated until luck is ruled out"] = None
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""

@@ -10,6 +10,7 @@ from functools import partial
 from engine.assessment import _quick, _seen_calls, _stages, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._commands import changes, estimates
+from engine.assessment._proof import situations
 from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.plan_parts import (
     ALL_CALLS,
@@ -104,6 +105,8 @@ def plan(
     if options.quick:
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
+    if options.verifies and (burst := situations.named(options.verifies.situation).burst):
+        chosen = tuple(replace(step, document=step.document | {"burst": burst}) for step in chosen)
     full = tuple(step for step in steps if not questions.is_search(step) or step in chosen)
     return Plan(
         entry.name,
@@ -138,6 +141,7 @@ def plan(
         fallbacks=fallbacks,
         budget=options.budget if options.known else None,
         has_baseline=options.has_baseline,
+        verifies=options.verifies,
         refused_restarts=planner.refused_restarts(chosen),
     )
 

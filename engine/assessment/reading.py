@@ -5,9 +5,10 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment import _key_suffixes
-from engine.assessment._checking import Checked, check_all
+from engine.assessment._checking import Checked, FixedHistory, check_all
 from engine.assessment._coverage import observed
 from engine.assessment._key_suffixes import may_be_same as may_be_same
+from engine.assessment._proof import clean_runs
 from engine.assessment.observations import Observation, observations
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.questions import Trait
@@ -36,9 +37,13 @@ def doubted(plan: Plan, tries: Sequence[Try]) -> list[str]:
 
 
 def passed(finding: Finding, plan: Plan, tries: Sequence[Try]) -> bool:
-    """Whether the latest run that could show the finding did not, and no other question still shows it."""
-    every = observations(plan, tries)
-    return observed.table(every, read(every).unconfirmed).closes(finding)
+    """Whether the latest run that could show the finding did not, and no other question still shows it.
+
+    A finding that depends on timing also needs runs that rule out luck.
+    """
+    every = FixedHistory(observations(plan, tries))
+    is_clear = observed.table(every, read(every).unconfirmed).closes(finding)
+    return is_clear and clean_runs.rule_out_luck(finding, clean_runs.of(every.checks))
 
 
 def read(every: Sequence[Observation]) -> Reading:

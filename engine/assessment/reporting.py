@@ -6,6 +6,7 @@ from dataclasses import replace
 from engine.assessment import _checking, _evidence, _wording, matrix, observations, reading, rules
 from engine.assessment._call_question import continuing
 from engine.assessment._coverage import building, kind_states
+from engine.assessment._proof import clean_runs
 from engine.assessment.course_record import Record
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.result import Finding, Report
@@ -39,6 +40,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             calls=tuple(row.public() for row in calls),
             coverage_table=coverage.rows,
             budget=plan.budget,
+            clean_runs=clean_runs.of(every.checks),
         )
     )
 

@@ -88,6 +88,11 @@ class Finding(JsonObject):
         tuple[str, ...], "each journey, call and fault that did; a verification repeats these"
     ] = ()
     code: Annotated[tuple[CodeLine, ...], "the lines around `location`, if its file could be read"] = ()
+    situation: Annotated[
+        str | None,
+        "what the fault must meet to show it: job, write, request, failover or busy-failover. "
+        "Empty if it does not depend on timing; null if unknown",
+    ] = None
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
@@ -160,6 +165,15 @@ class Cleared(JsonObject):
             and (finding.effect in self.effects if finding.effect else not self.only_effects)
             and (self.cut_after is None or self.cut_after >= finding.fault_duration)
         )
+
+
+@dataclass(frozen=True)
+class CleanRun(JsonObject):
+    """A run in which one question left one effect sound."""
+
+    run: str
+    cleared: Cleared
+    met: Annotated[tuple[str, ...], "each `situation`, once for each fault that met it"] = ()
 
 
 @dataclass(frozen=True)
@@ -324,6 +338,7 @@ class Report(JsonObject):
         tuple[CoverageRow, ...], "what was tested, and what was not; empty before release 0.5.0"
     ] = ()
     budget: Annotated[float | None, "with --changed: the seconds planned for unchanged calls, at most"] = None
+    clean_runs: Annotated[tuple[CleanRun, ...], "a finding with a `situation` needs enough of these"] = ()
 
     @property
     def coverage(self) -> str:

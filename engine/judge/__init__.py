@@ -16,6 +16,7 @@ from engine.judge import (
     _call_table,
     _cluster,
     _ended_by_restart,
+    _open_work,
     _stopped,
     _team_alerts,
     _timeline,
@@ -202,6 +203,8 @@ def _judged(
         traced_calls=tuple(traced),
         traced_arrows=tuple(arrows),
         failed_starts=tuple(_failed_starts(run)),
+        open_work=tuple(_open_work.measured(run)),
+        not_running=() if run.faults else _not_running(run),
         health_only=tuple(journeys.health_only(run)),
         own_load=own_load.measured(run),
         load_output=load_command.output(run),
@@ -223,6 +226,12 @@ def _left_out(run: Recording, ending: str) -> list[Judgement]:
 def _failed_starts(run: Recording) -> list[result.FailedStart]:
     notes = (event.data for event in run.events if event.kind == "note" and event.data.get("failed_start"))
     return [result.FailedStart(note["service"], note["node"], note["text"]) for note in notes]
+
+
+def _not_running(run: Recording) -> tuple[str, ...]:
+    notes = (event.data for event in run.events if event.kind == "note" and "running" in event.data)
+    latest = {(note.get("service") or run.target.name, note["node"]): note["running"] for note in notes}
+    return tuple(dict.fromkeys(service for (service, _), is_running in latest.items() if not is_running))
 
 
 def _services(probes: list[result.Recovery]) -> list[result.Recovery]:

@@ -5,6 +5,7 @@ from apps.assessments._findings.call_path import call_path
 from apps.assessments._findings.comparison import before_and_after
 from apps.assessments._findings.habits import by_habit, count_of_habits, habit
 from apps.assessments._findings.of_runs import catch_up, store
+from apps.assessments._findings.repeats import adjust
 from apps.assessments._findings.scoring import corrected
 from apps.assessments._findings.summary import (
     ServiceScore,
@@ -18,7 +19,7 @@ from apps.assessments._findings.summary import (
 from apps.assessments._findings.verifying import Verification, experiment_of, verification, verify
 
 __all__ = [
-    "ServiceScore", "Verification", "assign", "before_and_after", "by_habit", "call_path", "catch_up",
+    "ServiceScore", "Verification", "adjust", "assign", "before_and_after", "by_habit", "call_path", "catch_up",
     "corrected", "count_of_habits", "events", "experiment_of", "habit", "involving", "open_defects",
     "owned_by", "readers", "service_scores", "store", "tests_of", "verification", "verify",
 ]  # fmt: skip

@@ -9,13 +9,14 @@ from django.db.models import Q, QuerySet
 from django.db.models.functions import Coalesce
 
 from apps.accounts.visibility import everything
-from apps.assessments import _sources, findings
+from apps.assessments import _sources, _trials, findings
+from apps.assessments._findings import repeats
 from apps.assessments.models import Finding, Source, UnreadRun
 from apps.runs._results import MAX_DELAY, record_of, result_of
 from apps.runs.involved import Involved, of_services
 from apps.runs.models import ASSESSMENT, Run
 from apps.targets.models import Target
-from engine.assessment._runs import RunRecord, findings_of, why_not_cleared
+from engine.assessment._runs import RunRecord, findings_of, timing, why_not_cleared
 from engine.assessment.result import Finding as Found
 from engine.judge.result import Result
 
@@ -29,6 +30,7 @@ def store(run_id: int) -> None:
         with everything(), transaction.atomic():
             if run := _ordinary().filter(pk=run_id).first():
                 _store(run)
+                repeats.go_on(run)
     except Exception:
         log.exception("Can't store the findings of run %s", run_id)
         UnreadRun.objects.get_or_create(run_id=run_id)
@@ -53,7 +55,7 @@ def involved_in(run: Run) -> list[Involved]:
 
 
 def why_not(run: Run, record: RunRecord | None, source: Source | Finding) -> str:
-    """Returns "" if the run clears what the source has shown."""
+    """Returns "" if the run has passed the test that showed the finding, even if by luck."""
     if record is None or run.ending != "finished":
         return "The run ended early."
     if run.verdict == "unknown":
@@ -144,10 +146,22 @@ def _not_shown(row: Finding, run: Run, record: RunRecord, present: dict[int, str
         # A new analysis has taken the pass back. A later one may stand in for it.
         later = _others(run).filter(Q(began__gt=began)).first()
         for source in once:
-            if not later or why_not(later, record_of(later), source):
+            if not later or source.trials or why_not(later, record_of(later), source):
                 source.cleared_at = source.cleared_by = None
                 _sources.add(row, source)
     if row.state != Finding.State.CLOSED:
         waiting = row.sources.filter(cleared_at=None, seen_at__lt=began)
-        if passed := [source for source in waiting if not why_not(run, record, source)]:
+        if passed := [source for source in waiting if _proves_fix(run, record, source)]:
             _sources.clear(row, passed, run)
+
+
+def _proves_fix(run: Run, record: RunRecord, source: Source) -> bool:
+    """Also counts the run for a finding that depends on timing."""
+    if why_not(run, record, source):
+        _trials.forget(source, run.pk)
+        return False
+    if not _trials.proof(source).situation:
+        return True
+    trial = timing.passed_trial(record, findings.as_named(source, findings.by_key(involved_in(run))))
+    is_same_test = source.experiment_id == run.version.experiment_id  # another one has other odds
+    return bool(is_same_test or trial.met) and _trials.add_passes(source, [trial])

@@ -1,11 +1,13 @@
 """Verify fix: starts the test that showed a finding, and says how its latest repeat went."""
 
+from datetime import datetime
 from typing import NamedTuple
 
 from django.utils import timezone
 
 from apps.accounts.visibility import everything
-from apps.assessments import _sources, services
+from apps.assessments import _sources, _trials, services
+from apps.assessments._findings import repeats
 from apps.assessments._findings.of_runs import ORDINARY, why_not
 from apps.assessments.models import Assessment, Finding
 from apps.experiments.models import Experiment
@@ -13,7 +15,7 @@ from apps.rights import By
 from apps.runs._results import record_of
 from apps.runs.approvals import ApprovalNeeded
 from apps.runs.models import Approval, Run
-from apps.runs.services import request_run
+from engine.assessment._proof import situations
 from engine.errors import Refused
 
 WAITING, RUNNING, FIXED, FOUND, UNVERIFIED = "waiting", "running", "fixed", "found", "unverified"
@@ -25,6 +27,9 @@ WORDS = {  # with the class of the pill
     UNVERIFIED: ("Not verified", "warn"),
 }
 UNDER_WAY = "The fault is being tested again. The finding closes if the test passes."
+RECREATING = "The fault must meet {}, so the test may take several runs."
+GONE = "The same fault was tested again, and the problem is gone."
+STAYS_OPEN = "The finding stays open. Select Verify fix to add more runs."
 NEEDS_APPROVAL = "The test starts once it is approved."
 STILL_THERE = "The latest test showed the same problem again."
 
@@ -63,7 +68,7 @@ def verify(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") 
     if (now := verification(row)) and now.state == RUNNING:
         return
     if experiment := experiment_of(row):
-        request_run(experiment, by=str(by), trigger=trigger, confirmation=confirmation)
+        repeats.start(row, experiment, str(by), trigger, confirmation)
         return
     check = services.run_again(row, by, confirmation, trigger)
     if check.state == Assessment.State.ASKED and check.approval:
@@ -73,26 +78,39 @@ def verify(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") 
 def verification(row: Finding) -> Verification | None:
     """Returns None until the finding's test is repeated, by the button or in any other way."""
     if row.state == Finding.State.CLOSED:
-        text, run = (
-            "The same fault was tested again, and the problem is gone.",
-            Run.objects.filter(pk=row.closed_by_id).first(),
-        )
+        proofs = map(_trials.proof, row.sources.exclude(trials=None))
+        text = next((f"{GONE} {proof.reason}" for proof in proofs if proof.is_fixed), GONE)
+        run = Run.objects.filter(pk=row.closed_by_id).first()
         return None if row.is_withdrawn else Verification(FIXED, text, run, row.closed_in)
     check = row.checks.filter(created_at__gt=row.opened_at).first()
     if check and check.active:
-        return _in_progress(check)
+        return _in_progress(row, check)
     runs = Run.objects.filter(ORDINARY, version__experiment__findings=row)
     if active := runs.filter(state__in=Run.ACTIVE).last():
-        return Verification(RUNNING, UNDER_WAY, active)
+        return Verification(RUNNING, _under_way(row), active)
     asked = Approval.objects.filter(state=Approval.State.ASKED, ends_at__gt=timezone.now())
     if approval := asked.filter(version__experiment__findings=row).first():
         return Verification(WAITING, NEEDS_APPROVAL, approval=approval)
     return _outcome(row, runs.first(), check)
 
 
-def _in_progress(check: Assessment) -> Verification:
+def _unproven(row: Finding, since: datetime) -> Verification | None:
+    """Returns None unless a run has passed since then, but perhaps by luck."""
+    for proof in map(_trials.proof, row.sources.filter(cleared_at=None).exclude(trials=None)):
+        run = Run.objects.filter(pk__in=[trial.run for trial in proof.passes[:1]]).first()
+        if run and _sources.began(run) >= since:
+            return Verification(UNVERIFIED, f"{proof.summary}. {proof.reason} {STAYS_OPEN}", run)
+    return None
+
+
+def _under_way(row: Finding) -> str:
+    situation = situations.of(row.shown)
+    return RECREATING.format(situations.named(situation).words) if situation else UNDER_WAY
+
+
+def _in_progress(row: Finding, check: Assessment) -> Verification:
     if check.state == Assessment.State.RUNNING:
-        return Verification(RUNNING, UNDER_WAY, services.current_run(check), check)
+        return Verification(RUNNING, _under_way(row), services.current_run(check), check)
     return Verification(WAITING, check.reason or NEEDS_APPROVAL, assessment=check)
 
 
@@ -103,6 +121,8 @@ def _outcome(row: Finding, run: Run | None, check: Assessment | None) -> Verific
     if passed and passed.cleared_at and not (check and check.created_at > passed.cleared_at):
         text = "One test has passed, but another one showed this too. Select Verify fix to repeat that one."
         return Verification(UNVERIFIED, text, Run.objects.filter(pk=passed.cleared_by_id).first())
+    if unproven := _unproven(row, since=max(ran_at, check.created_at) if check else ran_at):
+        return unproven
     if check and checked_at > ran_at:
         if row.assessment_id == check.pk:
             return Verification(FOUND, STILL_THERE, assessment=check)
@@ -114,5 +134,5 @@ def _outcome(row: Finding, run: Run | None, check: Assessment | None) -> Verific
     if _sources.began(run) < row.seen_at:  # the run that showed it last was deleted
         return None
     with everything():
-        why = why_not(run, record_of(run), row)
+        why = why_not(run, record_of(run), row) or STAYS_OPEN
     return Verification(UNVERIFIED, run.veil.text(why) if run.verdict != "unknown" else run.headline, run)

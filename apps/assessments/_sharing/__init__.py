@@ -10,13 +10,13 @@ TABLE: Table = {
     **result_fields.TABLE,
     result.Report: Fields(
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
-        "tested cleared fail_on pace kinds still_open max_rate check_interval budget",
+        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs",
         signed_in="calls coverage_table",
     ),
     result.Finding: Fields(
         "kind service dependency journey text run key step fault question affected fix harm "
         "severity chart journeys runs marks covers new effect fault_duration class evidence "
-        "missing general_fix experiment label limit fault_kinds",
+        "missing general_fix experiment label limit fault_kinds situation",
         signed_in="location cause library call shown_by code",
     ),
     result.Excerpt: Fields(signed_in="type node at text service count trace_id is_awaited"),
@@ -34,6 +34,8 @@ TABLE: Table = {
     result.Cleared: Fields(
         "step kinds journeys effects cut_after only_effects dependency calls entries other_than"
     ),
+    result.CleanRun: Fields("run cleared met"),
+    plan_parts.Verified: Fields("kind journey effect situation"),
     result.KindState: Fields("kind state reason scope only_with"),
     result.CoverageRow: Fields(
         signed_in="service dependency question state journey call step run findings reason remedy action "
@@ -41,7 +43,7 @@ TABLE: Table = {
     ),
     plan_parts.Plan: Fields(
         "entry steps not_tested duration services journeys repairs fail_on shortest longest "
-        "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline"
+        "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline verifies"
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
@@ -54,7 +56,7 @@ TABLE: Table = {
     plan_parts.Journey: Fields("name service rate timeout effects logs_in polls reads_back"),
     plan_parts.FullPlan: Fields("steps not_tested repairs"),
     plan_parts.Options: Fields(
-        "only tipping_point restart max_durations fail_on quick calls known budget has_baseline"
+        "only tipping_point restart max_durations fail_on quick calls known budget has_baseline verifies"
     ),
     plan_parts.Known: Fields("arrows calls open_steps answered try_duration"),
 }

@@ -2,8 +2,10 @@
 
 from dataclasses import replace
 
+from engine import text
 from engine.assessment import _key_suffixes, baseline, rules
-from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options
+from engine.assessment._proof import clean_runs, situations
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options, Verified
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, Problem, suggest
 from engine.judge._call_table import traced_calls
@@ -35,7 +37,10 @@ def options_for(finding: Finding) -> Options:
         only = (finding.dependency,) if is_of_one else (finding.service, finding.dependency)
         return Options(only, fail_on=fail_on, calls=finding.shown_by)
     step = f"{finding.step}{PART}"  # its key alone may be the name of a service
-    return Options((step,), tipping_point=finding.question == TIPPING_POINT, fail_on=fail_on)
+    options = Options((step,), tipping_point=finding.question == TIPPING_POINT, fail_on=fail_on)
+    if situation := situations.of(finding):
+        return replace(options, verifies=Verified(finding.kind, finding.journey, finding.effect, situation))
+    return options
 
 
 def concluded(finding: Finding, report: Report) -> Report:
@@ -44,9 +49,10 @@ def concluded(finding: Finding, report: Report) -> Report:
     if report.fixed:
         return replace(report, verdict=Verdict.HELD, headline=f"{finding.key} is fixed")
     if report.still_open:
-        return replace(
-            report, verdict=Verdict.UNKNOWN, headline=f"{finding.key} was neither found nor ruled out"
-        )
+        proof, outcome = clean_runs.proof(finding, report.clean_runs), "neither found nor ruled out"
+        if proof.situation and proof.passes:
+            outcome = f"{text.uncapitalize(proof.summary)}, and stays open"
+        return replace(report, verdict=Verdict.UNKNOWN, headline=f"{finding.key} was {outcome}")
     headline = f"{finding.key} is not fixed"
     if passed := len(passing(finding, report)):
         headline += f", but {passed:,} of its {len(finding.shown_by):,} faults no longer {'shows' if passed == 1 else 'show'} it"

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from engine import text
 from engine.assessment import _checking, _evidence, kinds, reading, rules
-from engine.assessment._runs import alerts, failures
+from engine.assessment._runs import alerts, failures, timing
 from engine.assessment._runs.record import RunRecord
 from engine.assessment.plan_parts import PART, SLOW
 from engine.assessment.plan_scope import RECOVERY_TIMEOUT
@@ -36,7 +36,10 @@ def findings_of(record: RunRecord) -> list[Finding]:
         found.append(data)
     found += filter(None, [alerts.finding_of(record)])
     found.sort(key=lambda each: (each.is_risk, -each.harm))
-    return [replace(each, experiment=record.experiment_id) for each in found]
+    return [
+        replace(each, experiment=record.experiment_id, situation=timing.situation_of(each, record))
+        for each in found
+    ]
 
 
 def why_not_cleared(record: RunRecord, finding: Finding) -> str:
@@ -53,6 +56,8 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
         reading.may_be_same(sign.finding.key, finding.key) for checked in checks for sign in checked.signs
     ):
         return failures.STILL_THERE
+    if timing.has_same_loss(record, finding):
+        return "The run lost the same data again."
     steps = finding.step, finding.step + PART + finding.question
     checks = [checked for checked in checks if checked.observation.again in steps]
     if not checks or (finding.question == SLOW and not is_repeat):  # another experiment may add less delay

@@ -1,0 +1,68 @@
+"""Verify fix for a run's finding that depends on timing: repeats its experiment, and recreates the situation."""
+
+from contextlib import suppress
+
+from django.db import transaction
+from django.db.models import Q
+
+from apps.accounts.visibility import everything
+from apps.assessments import _trials
+from apps.assessments.models import Finding, Repeat
+from apps.audit.origin import acting
+from apps.experiments.models import Experiment
+from apps.runs.approvals import ApprovalNeeded
+from apps.runs.models import Run
+from apps.runs.services import request_run
+from engine.assessment._proof import situations
+from engine.assessment._runs import timing
+from engine.errors import EngineError
+from engine.experiment import Experiment as Definition
+
+
+def start(
+    row: Finding, experiment: Experiment, by: str, trigger: str, confirmation: str = "", number: int = 1
+) -> None:
+    """Raises as `request_run`. A worker gets the run only once its `Repeat` is stored."""
+    repeat, needed = Repeat(finding=row, number=number), None
+    with transaction.atomic():
+        try:
+            repeat.run = request_run(experiment, by=by, trigger=trigger, confirmation=confirmation)
+        except ApprovalNeeded as error:  # the request for the approval must outlast this transaction
+            repeat.approval, needed = error.approval, error
+        if situations.of(row.shown):
+            repeat.save()
+    if needed:
+        raise needed
+
+
+def adjust(run: Run, definition: Definition) -> Definition:
+    """Returns what the worker performs."""
+    with everything():
+        repeat = _of(run)
+        return timing.recreating(definition, situations.of(repeat.finding.shown)) if repeat else definition
+
+
+def go_on(run: Run) -> None:
+    """Starts the next run if this one has passed, but perhaps by luck. An approval covers only one run."""
+    if not (repeat := _of(run)):
+        return
+    row, number, experiment = repeat.finding, repeat.number, run.version.experiment
+    repeat.delete()
+    source = row.sources.filter(experiment=experiment, cleared_at=None).first()
+    if (
+        not source
+        or run.stop_reason
+        or run.target.environment.confirmation
+        or experiment.current != run.version
+    ):
+        return
+    proof = _trials.proof(source)
+    if proof.needs_run(number) and proof.passes[0].run == str(run.pk):
+        # After a refusal, as by a halt, the finding says how far the runs have come.
+        with suppress(EngineError), acting(run.requested_by, f"finding {row.pk}"):
+            start(row, experiment, run.requested_by, run.trigger, number=number + 1)
+
+
+def _of(run: Run) -> Repeat | None:
+    repeat: Repeat | None = Repeat.objects.filter(Q(run=run) | Q(approval__run=run)).first()
+    return repeat

@@ -1,0 +1,49 @@
+"""Remembers the later runs of a finding that depends on timing, so that no single lucky run closes it."""
+
+from collections.abc import Iterable
+
+from apps.assessments.models import Source
+from engine.assessment._proof import situations, trials
+from engine.assessment.result import Finding as Found
+
+MAX_KEPT = 200  # the latest
+
+
+def proof(source: Source) -> trials.Proof:
+    known = [trials.Trial.from_dict(each) for each in source.trials or ()]
+    return trials.Proof(situations.of(Found.from_dict(source.data)), known)
+
+
+def add_passes(source: Source, passes: Iterable[trials.Trial]) -> bool:
+    """Returns whether the fix is proven now. A run counts once, however often it is analyzed."""
+    _set(source, [*proof(source).trials, *passes])
+    source.save(update_fields=["trials"])
+    return proof(source).is_fixed
+
+
+def forget(source: Source, run_id: int) -> None:
+    """For a run that proves nothing, perhaps only since its new analysis."""
+    known = proof(source).trials
+    if (kept := [trial for trial in known if trial.run != str(run_id)]) != known:
+        _set(source, kept)
+        source.save(update_fields=["trials"])
+
+
+def carry_over(earlier: Source, source: Source) -> None:
+    """Gives the unsaved `source` the history of the open one that it replaces."""
+    before = proof(earlier)
+    if earlier.cleared_at or not before.situation:
+        return
+    if source.data.get("step") != earlier.data.get("step"):  # another fault has other odds
+        return
+    if not proof(source).situation:
+        source.data = source.data | {"situation": before.situation}
+    source.trials = earlier.trials
+    if source.run and source.seen_at > earlier.seen_at:
+        has_burst = bool((source.run.result or {}).get("open_work"))
+        _set(source, [*before.trials, trials.Trial(str(source.run_id), is_shown=True, has_burst=has_burst)])
+
+
+def _set(source: Source, every: Iterable[trials.Trial]) -> None:
+    by_run = {int(trial.run): trial for trial in every}
+    source.trials = [by_run[run].to_dict() for run in sorted(by_run)[-MAX_KEPT:]]

@@ -1,0 +1,109 @@
+"""What must coincide with a fault for a finding to show, and whether a run had that."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from engine.assessment import paths, questions, rules
+from engine.assessment.observations import Observation
+from engine.assessment.questions import LIFECYCLE, Trait
+from engine.assessment.result import Finding
+from engine.journeys._passes.burst_log import JOBS, REQUESTS
+from engine.judge.result import Fault, Result
+
+
+class Situation(NamedTuple):
+    words: str  # complete `The fault must meet …`
+    times: int  # that it must occur: even a busy service is not in its critical section at every moment
+    burst: str = ""  # of an experiment that brings it about
+    hits_leader: bool = False
+
+
+JOB, WRITE, REQUEST, FAILOVER, BUSY_FAILOVER = "job", "write", "request", "failover", "busy-failover"
+SITUATIONS = {
+    JOB: Situation("a job in progress", 3, JOBS),
+    WRITE: Situation("a write in progress", 3, JOBS),
+    REQUEST: Situation("open requests", 3, REQUESTS),
+    FAILOVER: Situation("the leader", 1, hits_leader=True),
+    BUSY_FAILOVER: Situation("a leader with writes in progress", 5, JOBS, hits_leader=True),
+}
+# These questions arrange their situation themselves, or hit many requests.
+ARRANGED = LIFECYCLE | Trait.STOPS_REPLICATION | Trait.LOSES_RESPONSES | Trait.FILLS_DISK
+MOMENT = 0.25  # seconds after an injection in which a request may still have come before the fault
+SEVERAL = 3  # writes, from which on they were not merely in progress
+
+
+def named(name: str) -> Situation:
+    """No run meets a situation of a later version, so only repeats close its findings."""
+    return SITUATIONS.get(name, Situation("the same situation", 1))
+
+
+def of(finding: Finding) -> str:
+    """Returns "" if the finding does not depend on timing. Earlier releases did not store that."""
+    if finding.situation is not None:
+        return finding.situation
+    traits = questions.named(finding.question).traits
+    return WRITE if _is_of_data(finding) and Trait.ENDS_NODE in traits and not traits & ARRANGED else ""
+
+
+def behind(finding: Finding, observation: Observation) -> str:
+    """Returns the situation in which this fault has shown the finding."""
+    if not _is_of_data(finding) or observation.traits & ARRANGED:
+        return ""
+    if not observation.result.open_work and _is_steady(finding, observation):
+        return ""
+    if observation.has(Trait.HITS_LEADER) and finding.service == observation.dependency:
+        return BUSY_FAILOVER
+    is_caller = bool(paths.service(observation.plan, finding.service).depends_on)
+    return JOB if is_caller and paths.in_background(observation.plan, finding.service) else WRITE
+
+
+def _is_of_data(finding: Finding) -> bool:
+    return bool(finding.effect) and not finding.call and rules.named(finding.kind).category == rules.DATA
+
+
+def _is_steady(finding: Finding, observation: Observation) -> bool:
+    """Whether the fault also spoiled writes that were complete before it, or that began while it was active.
+
+    Jobs that waited for a stopped worker don't count: the next pulse may have met them.
+    """
+    journeys = (journey.whole for journey in observation.journeys if journey.name == finding.journey)
+    effects = [effect for journey in journeys for effect in journey.effects if effect.name == finding.effect]
+    if any((effect.vanished or 0) >= SEVERAL for effect in effects):
+        return True
+    if observation.has(Trait.ENDS_NODE) and paths.in_background(observation.plan, observation.dependency):
+        return False
+    start = observation.fault.injected_at + MOMENT
+    return sum(start < mark.at < observation.end for effect in effects for mark in effect.marks) >= SEVERAL
+
+
+def met(result: Result, faults: Sequence[Fault], journey: str, effect: str) -> tuple[str, ...]:
+    """Returns each situation once for each fault that met it. An empty `journey` or `effect` stands for any."""
+    return tuple(name for f in faults if not f.untested for name in _met_by(f, result, journey, effect))
+
+
+def _met_by(fault: Fault, result: Result, journey: str, effect: str) -> list[str]:
+    def has_effect(names: Sequence[str]) -> bool:
+        return effect in names if effect else bool(names)
+
+    work = [each for each in result.open_work if each.fault == fault.id and journey in ("", each.journey)]
+    has_requests = any(each.has_requests for each in work)
+    has_workload = not effect and bool(result.operations and result.operations.acknowledged)
+    has_writes = has_workload or has_requests or any(has_effect(each.waiting) for each in work)
+    occurred = {
+        JOB: any(has_effect(each.in_progress) for each in work),
+        WRITE: has_writes,
+        # The extra requests dilute a share of errors, so a limit that was met proves too little.
+        REQUEST: has_requests and not (result.users and result.users.failed),
+        FAILOVER: has_failed_over(result, fault),
+        BUSY_FAILOVER: has_writes and has_failed_over(result, fault),
+    }
+    return [name for name, has_occurred in occurred.items() if has_occurred]
+
+
+def has_failed_over(result: Result, fault: Fault) -> bool:
+    return any(
+        change.from_ in fault.nodes
+        and change.to not in (None, change.from_)
+        and (change.elected_at or 0.0) > fault.injected_at
+        for change in result.leader_changes
+    )

@@ -1,0 +1,96 @@
+"""Which findings of an ordinary run depend on timing, and how its experiment recreates their situation."""
+
+from dataclasses import replace
+
+from engine.assessment import kinds
+from engine.assessment._proof import situations
+from engine.assessment._proof.trials import Trial
+from engine.assessment._runs import failures
+from engine.assessment._runs.record import RunRecord
+from engine.assessment.result import Finding
+from engine.assessment.rules import About
+from engine.experiment import Experiment, Step
+from engine.faults import FaultTrait
+from engine.journeys._passes.burst_log import REQUESTS
+from engine.judge.headline import rank_of
+from engine.judge.result import Result
+
+ANY_NODE = ["one"]
+ON_ERRORS = (
+    "impact",
+    "availability",
+    "availability during faults",
+)  # limits that one failed request can break
+MAX_OPEN = 5  # requests of a journey that one node may have open by chance
+BRIEF = 0.5  # seconds of a workload's writes, which may all have been in progress at once
+
+
+def situation_of(finding: Finding, record: RunRecord) -> str:
+    """The rules have already decided on findings about effects."""
+    result = record.result
+    if finding.effect or finding.is_risk:
+        return finding.situation or ""
+    has_failed_over = any(situations.has_failed_over(result, fault) for fault in result.faults)
+    is_sudden = any(fault.has(FaultTrait.ENDS_NODE) for fault in result.faults)
+    if is_sudden and finding.kind == kinds.LOST_WRITES and _lost_few(result):
+        return situations.BUSY_FAILOVER if has_failed_over else situations.WRITE
+    if has_failed_over and any(map(_may_stop_leader, record.experiment.faults)):
+        return situations.FAILOVER
+    if not is_sudden or finding.kind != kinds.MISSED_LIMIT:
+        return ""
+    if not record.observations and any(e.wrong for journey in result.journeys for e in journey.effects):
+        return situations.WRITE
+    return situations.REQUEST if _cut_off_requests(record) else ""
+
+
+def _lost_few(result: Result) -> bool:
+    if not (result.operations and result.duration):
+        return False
+    rate = (result.operations.acknowledged or 0) / result.duration
+    return (result.operations.lost or 0) < BRIEF * rate
+
+
+def _may_stop_leader(step: Step) -> bool:
+    """Whether chance picks its node, and a leader with this fault must be replaced."""
+    return step.fault.nodes == ANY_NODE and FaultTrait.NO_ANSWER in step.fault.traits
+
+
+def _cut_off_requests(record: RunRecord) -> bool:
+    """Whether so few requests failed that they may just have been open when a node ended."""
+    users = record.result.users
+    if not (users and users.failed and users.source == "journeys"):
+        return False
+    if any(rank_of(missed) not in ON_ERRORS for missed in failures.missed_by_service(record.result)[:1]):
+        return False
+    nodes = sum(len(fault.nodes) for fault in record.result.faults)
+    return record.experiment.burst == REQUESTS or users.failed <= MAX_OPEN * nodes
+
+
+def recreating(experiment: Experiment, name: str) -> Experiment:
+    """Returns the experiment that brings the situation about. It hits no node that the original could not hit."""
+    situation = situations.named(name)
+
+    def aimed(step: Step) -> Step:
+        if situation.hits_leader and _may_stop_leader(step):
+            return replace(step, fault=replace(step.fault, nodes=["leader"]))
+        return step
+
+    faults = tuple(map(aimed, experiment.faults))
+    return replace(experiment, faults=faults, burst=situation.burst or experiment.burst)
+
+
+def passed_trial(record: RunRecord, finding: Finding) -> Trial:
+    """Of a run that did not show the finding. Only faults like the one that showed it count."""
+    result = record.result
+    same = [each.fault for each in record.observations if each.again.startswith(finding.step)]
+    faults = same if finding.step else [f for f in result.faults if f.name in finding.fault_kinds]
+    met = situations.met(result, faults, finding.journey, finding.effect).count(situations.of(finding))
+    return Trial(record.run, met=met, has_burst=bool(result.open_work))
+
+
+def has_same_loss(record: RunRecord, finding: Finding) -> bool:
+    """A loss that is now blamed on another service may still be the same defect."""
+    effects = (
+        e for journey in record.result.journeys if journey.name == finding.journey for e in journey.effects
+    )
+    return finding.is_about(About.LOSSES) and any(e.lost for e in effects if e.name == finding.effect)
