@@ -1,0 +1,1 @@
+"""A small application with three defects that depend on timing, and their fixes."""
