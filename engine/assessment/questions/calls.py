@@ -11,17 +11,19 @@ LONGEST = (
 class Calls(Question):
     """Each call of each journey fails once in each of four ways, one request at a time.
 
-    It replaces `lost-response` for the calls that are the same in each pass.
+    For calls that occur in every pass of a journey, this question replaces `lost-response`.
 
-    First tries get 40 s, or 160 s with `--only calls`. Further runs try the rest, unless the assessment has already failed
-    or a quick one is out of time. It needs a journey.
-    Health checks pause meanwhile, so abort conditions get no checks.
+    The first run tests calls for 40 s, or for 160 s with `--only calls`. More runs test the remaining calls, unless
+    the assessment has already failed or a quick assessment is out of time. This question needs a journey. Health
+    checks are paused during this question, so they can't trigger abort conditions.
 
-    Calls with the same request, dependency and write before them are a class. Each class gets one fault first,
-    beginning with commits and writes. If that shows a problem, the rest of the class is next.
+    Calls form a class if they belong to the same request, go to the same dependency and follow the same write. Each
+    class gets one fault first, beginning with commits and writes. If that shows a problem, the other calls of that
+    class are tested next.
 
-    It traces up to ten passes, until three in a row make the same calls. Of a loop of equal calls, it tries the first
-    and the last. Each pass follows the last at once, unless a 429 came or the load was lowered.
+    chaosboard traces up to ten passes of the journey, until three in a row make the same calls. If a call repeats
+    in a loop, only the first and last repetitions are tested. Passes run without pauses, unless the application
+    returned 429 or the load was lowered.
     """
 
     circumstance = "when a call to {dependency} failed"

@@ -13,13 +13,13 @@ PROCESSES = ("process", "lab", "linked")  # drivers
 
 
 class ColdStart(Question):
-    """The caller restarts while the dependency is away, which then comes back.
+    """The caller restarts while the dependency is down. The dependency then comes back.
 
-    It lasts until the caller stays up or nothing will start it, and at most 60 s. If a start script waits for the
-    dependency, make it the driver's `restart_command`.
+    The fault ends when the caller stays up, when nothing tries to restart it any more, or after 60 s. If a start
+    script waits for the dependency, use that script as the driver's `restart_command`.
 
-    Under a shell loop, the caller gets SIGKILL, since a graceful exit may end the loop. A caller that runs and never
-    connects is restarted after 60 s, also without `--restart`.
+    Under a shell loop, the caller gets SIGKILL, since a graceful exit may end the loop. If the caller starts but
+    never connects, chaosboard restarts it after 60 s, even without `--restart`.
     """
 
     circumstance = "after a start without {dependency}"

@@ -11,10 +11,10 @@ MARGIN = 30  # seconds for the first calls, and for the injection of the next fa
 
 
 class ConsumerKilled(Question):
-    """A caller that also uses Kafka gets SIGKILL while the dependency is down, so that a job is open.
+    """A caller that also uses Kafka gets SIGKILL while the dependency is down, in the middle of a job.
 
-    It needs an effect. Kafka hands the partitions to another consumer only after 45 s, so the run waits up to 60 s
-    for missing effects.
+    This question needs a data check. Kafka hands the partitions to another consumer only after 45 s, so the run
+    waits up to 60 s for missing data.
     """
 
     circumstance = "when the consumer was killed while {dependency} was down"

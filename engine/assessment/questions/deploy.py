@@ -14,15 +14,17 @@ ROLLOUT, LONGEST_ROLLOUT = 25.0, 180.0  # seconds until two pods are replaced
 
 
 class Deploy(Question):
-    """The entry service and the workers restart gracefully while they have work open, up to 2 nodes in turn.
+    """The entry service and the workers restart gracefully while they are busy, up to 2 nodes in turn.
 
     Pods get a rollout, while the journeys go through their Service.
 
-    Their calls are slowed by 300 ms, so that requests are open. A node then gets the signal and the grace time of
-    its manager, or else 30 s. Without an open request, the question is not tested.
+    The service's outgoing calls are delayed by 300 ms, so that requests are in progress when it stops. chaosboard
+    uses the stop signal and grace period of the node's process manager. The default grace period is 30 s. If no
+    request was in progress, the question is not tested.
 
     Without a manager, the signal is SIGTERM. nginx, PHP-FPM and Unicorn get SIGQUIT, Apache SIGWINCH and HAProxy
-    SIGUSR1. Behind a balancer, its HTTP nodes restart too. Containers need root on their host.
+    SIGUSR1. If the entry service is a load balancer, the HTTP nodes behind it restart too. Containers need root on
+    their host.
     """
 
     circumstance = "when {dependency} was restarted gracefully"

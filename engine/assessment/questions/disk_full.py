@@ -4,10 +4,10 @@ from engine.target import WORKER
 
 
 class DiskFull(Question):
-    """The files of a service can't grow. It needs an effect that the service itself may keep.
+    """The files of a service can't grow. This question needs a data check on data that the service stores.
 
-    It lasts for 10 passes, and at most 10 s. The disk is not filled, and logs are spared. It uses ptrace on x86-64,
-    which needs root on most hosts, and misses mapped files and io_uring.
+    The fault lasts for 10 passes of each journey, or 10 s at most. The disk is not filled, and logs are spared. The
+    fault uses ptrace on x86-64, which needs root on most hosts. It does not affect memory-mapped files or io_uring.
     """
 
     circumstance = "while the disk of {dependency} was full"

@@ -11,7 +11,8 @@ NAMING_DRIVERS = ("docker", "kubernetes")  # their nodes know each other by name
 class Dns(Question):
     """The dependency's name doesn't resolve for the caller, whose open connections are reset.
 
-    It lasts for 10 passes, and at most 10 s. It needs root, and a dependency that is called by name.
+    The fault lasts for 10 passes of each journey, or 10 s at most. This question needs root, and a dependency that
+    is called by name.
     """
 
     circumstance = "while the name of {dependency} did not resolve"

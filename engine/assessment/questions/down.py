@@ -15,10 +15,11 @@ MAX_PATIENCE = 120.0  # seconds of a liveness probe that are waited for
 class Down(Question):
     """Connections are reset. Where that is impossible, the dependency is stopped or scaled to 0.
 
-    For a caller in Kubernetes, it lasts as long as the liveness probe needs to restart the container.
-    Under another supervisor, it goes on while the caller's health check fails.
+    For a caller in Kubernetes, the fault lasts long enough for a failing liveness probe to restart the container.
+    Under another supervisor, the fault continues while the caller's health check fails.
 
-    It lasts for 10 passes, and at most 10 s. A liveness probe gets up to 2 min, and another supervisor 45 s.
+    The fault normally lasts for 10 passes of each journey, or 10 s at most. It can be extended to 2 min for a
+    liveness probe, and to 45 s for another supervisor.
     """
 
     circumstance = "while {dependency} was down"

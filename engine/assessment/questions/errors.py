@@ -5,7 +5,8 @@ from engine.errors import Refused
 class Errors(Question):
     """HTTP and gRPC calls get an error.
 
-    It lasts for 10 passes, and at most 10 s. Calls over HTTPS need your consent by `exec --trust` or `trust`.
+    The fault lasts for 10 passes of each journey, or 10 s at most. For HTTPS calls, first allow decryption with
+    `exec --trust` or `trust`.
     """
 
     circumstance = "while {dependency} answered with errors"

@@ -10,10 +10,10 @@ MIN_GOOD, MAX_GOOD = 6, 20  # passes in a row. With few, a balancer may avoid th
 
 
 class FrozenNode(Question):
-    """One of several nodes is paused, so it accepts connections and never answers. In a cluster it is a follower.
+    """One of several nodes is paused and never responds. In a cluster, a follower is paused.
 
-    It lasts until 20 passes in a row have succeeded, and at most 44 s. If journeys call the nodes directly, give
-    the service an `entry` address.
+    The fault lasts until 20 passes in a row have succeeded, or 44 s at most. If journeys call the nodes directly,
+    give the service an `entry` address.
     """
 
     circumstance = "while a node of {dependency} was frozen"

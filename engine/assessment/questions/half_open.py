@@ -7,8 +7,8 @@ from engine.experiment.until import Until
 class HalfOpen(Question):
     """Open connections go silent, as when a NAT gateway or a failover drops them. New ones work.
 
-    It lasts until the caller has discarded one, and at most 33 s. Kafka, NATS, RabbitMQ and ZooKeeper have
-    heartbeats, and are not asked.
+    The fault lasts until the caller closes one of these connections, or 33 s at most. Kafka, NATS, RabbitMQ and
+    ZooKeeper are skipped, because their protocols have heartbeats.
     """
 
     circumstance = "after connections to {dependency} went silent"

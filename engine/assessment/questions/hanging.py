@@ -4,7 +4,7 @@ from engine.assessment.questions import Question, Scenario, Subject, Trait
 class Hanging(Question):
     """Connections are accepted, and calls get no answer.
 
-    It lasts until the caller has given up 3 calls, which shows the read timeout, and at most 33 s.
+    This measures the read timeout. The fault lasts until 3 calls have timed out, or 33 s at most.
     """
 
     circumstance = "while {dependency} hung"

@@ -10,7 +10,7 @@ PASSES = 15  # to reach each worker's pool
 class IdleReset(Question):
     """Open connections are reset while no requests run. Requests go on 2.5 s later.
 
-    It lasts for 15 passes, and at most 14 s.
+    The fault lasts for 15 passes of each journey, or 14 s at most.
     """
 
     circumstance = "after {dependency} dropped idle connections"

@@ -19,8 +19,8 @@ MARGIN = 15  # seconds for the first blocked packet, and for the injection of th
 class LeaderCutOff(Question):
     """The leader is cut off from its replicas while clients still reach it, and then gets SIGKILL.
 
-    The cut lasts 2 s, and shows asynchronous replication. Writes that wait or fail meanwhile are sound. It needs an
-    effect, and root or the driver `linked`.
+    The partition lasts 2 s, and reveals writes that are acknowledged before they are replicated. It is acceptable
+    for writes to wait or fail during that time. This question needs a data check, and root or the driver `linked`.
     """
 
     circumstance = "when the leader of {dependency} was cut off from its replicas and killed"

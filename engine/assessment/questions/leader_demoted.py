@@ -8,7 +8,7 @@ from engine.experiment.until import Until
 class LeaderDemoted(Question):
     """Another node becomes the leader, and the old one is back as a follower while clients reconnect.
 
-    It needs a manager such as Patroni or Sentinel, or an `entry` address that follows the leader.
+    This question needs a manager such as Patroni or Sentinel, or an `entry` address that follows the leader.
     """
 
     circumstance = "after the leader of {dependency} became a follower"

@@ -7,7 +7,7 @@ from engine.experiment.until import Until
 class LeaderKilled(Question):
     """The leader gets SIGKILL.
 
-    It lasts until another node is the leader and the journeys are steady, and at most 30 s.
+    The fault lasts until another node is the leader and the journeys succeed again, or 30 s at most.
     """
 
     circumstance = "when the leader of {dependency} was killed"

@@ -10,9 +10,10 @@ _TABLE = re.compile(r"""\bfrom\s+(?:only\s+)?((?:(?:"[^"]+"|`[^`]+`|\w+)\.?){1,2
 
 
 class Locked(Question):
-    """The table of an effect is locked, so writes wait and reads go on. A single Redis pauses all writes.
+    """A data check's table is locked, so writes wait and reads go on. A single Redis pauses all writes.
 
-    It lasts for 3 passes, and at most 33 s. It needs a journey that writes to a required store.
+    The fault lasts for 3 passes of each journey, or 33 s at most. This question needs a journey that writes to a
+    required store.
     """
 
     circumstance = "while writes to {dependency} waited for a lock"

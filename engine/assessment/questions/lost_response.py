@@ -7,8 +7,9 @@ LONGEST_LOSS = 60.0  # seconds, for slow journeys
 class LostResponse(Question):
     """Requests arrive, and a reset replaces some of their responses.
 
-    That is half of the responses for 20 passes, or a quarter of a store's for 50. Chance picks them, so it can miss
-    a defect. It needs an effect, and is asked only where `calls` could not try each write.
+    Half of the responses are lost during 20 passes of the journey. For a store, a quarter are lost during 50
+    passes. The responses are chosen at random, so a defect can be missed. This question needs a data check, and
+    runs only if `calls` could not test every write.
     """
 
     circumstance = "while responses of {dependency} were lost"

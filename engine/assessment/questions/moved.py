@@ -14,8 +14,9 @@ LOOKUP_TIMEOUT = 1.0  # seconds
 class Moved(Question):
     """The dependency's name gets a new address, and the old one closes.
 
-    It lasts until the caller looks the name up again, which may take 35 s or the name's TTL, up to 2 min. It needs
-    root. Names in `/etc/hosts`, and lookups through nscd or nss-resolve, are not tested.
+    The fault lasts until the caller resolves the name again. chaosboard waits 35 s for that, or for the name's TTL
+    up to 2 min. This question needs root. Names in `/etc/hosts`, and lookups through nscd or nss-resolve, are not
+    tested.
     """
 
     circumstance = "after {dependency} moved to a new address"

@@ -7,9 +7,9 @@ from engine.target import WORKER
 
 
 class NodeKilled(Question):
-    """One node gets SIGKILL. In a cluster it is a follower, and a worker is killed three times.
+    """One node gets SIGKILL. In a cluster, a follower is chosen. A worker is killed three times.
 
-    It lasts until the journeys are steady, and at most 30 s. A worker needs an effect.
+    The fault lasts until the journeys succeed again, or 30 s at most. Testing a worker needs a data check.
     """
 
     circumstance = "when a node of {dependency} was killed"

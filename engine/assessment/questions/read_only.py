@@ -13,10 +13,10 @@ GOOD_PASSES = 10
 
 
 class ReadOnly(Question):
-    """The store refuses writes, and then takes them again. Connections from the time between stay read-only.
+    """The store refuses writes, and then accepts them again. Connections opened in between stay read-only.
 
-    Connections of 2 s are read-only, and the caller then gets 15 s to replace them. It needs a journey that writes
-    to a required PostgreSQL, MySQL, MariaDB or Redis. Redis with TLS is not tested.
+    For 2 s, all new connections are read-only. The caller then has 15 s to replace them. This question needs a
+    journey that writes to a required PostgreSQL, MySQL, MariaDB or Redis. Redis with TLS is not tested.
     """
 
     circumstance = "after {dependency} had refused writes for a moment"

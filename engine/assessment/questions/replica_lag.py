@@ -4,10 +4,10 @@ from engine.experiment.templates.promises import CLUSTER, shape_of
 
 
 class ReplicaLag(Question):
-    """The replicas stand still, while a journey writes and then reads.
+    """Replication is paused while a journey writes and then reads.
 
-    It lasts for 10 passes, and at most 10 s. The read needs `contains: "{mark}"` and no `poll`. Add the reader
-    address of a managed database as a service of its own.
+    The fault lasts for 10 passes of each journey, or 10 s at most. The journey's read request must have `contains:
+    "{mark}"`, and must not use `poll`. Add the reader address of a managed database as a service of its own.
     """
 
     circumstance = "while the replicas of {dependency} lagged"

@@ -7,7 +7,7 @@ MAX_RESTARTED = 3  # nodes of a service
 
 
 class Restart(Question):
-    """A dependency's node restarts gracefully, or up to 3 in turn.
+    """Up to 3 nodes of a dependency restart gracefully, one after another.
 
     Each node gets 30 s to come back.
     """

@@ -4,7 +4,7 @@ from engine.assessment.questions import Question, Scenario, Subject, Trait
 class Slow(Question):
     """Calls take 500 ms longer.
 
-    It lasts for 5 passes, and at most 10 s.
+    The fault lasts for 5 passes of each journey, or 10 s at most.
     """
 
     circumstance = "while {dependency} was slow"

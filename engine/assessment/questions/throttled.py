@@ -12,7 +12,8 @@ REJECTIONS: dict[str, Json] = {
 class Throttled(Question):
     """HTTP calls get 429 with `Retry-After: 1`, and gRPC calls get RESOURCE_EXHAUSTED. Calls to S3 get its 503 SlowDown.
 
-    It lasts for 5 passes, and at most 10 s. Calls over HTTPS need your consent by `exec --trust` or `trust`.
+    The fault lasts for 5 passes of each journey, or 10 s at most. For HTTPS calls, first allow decryption with
+    `exec --trust` or `trust`.
     """
 
     circumstance = "while {dependency} throttled its callers"

@@ -10,11 +10,11 @@ USUAL = 4.0  # seconds
 class Timeouts(Question):
     """One call to each dependency gets no answer, all at the same time, while other calls pass.
 
-    It lasts until the callers have given up these calls, or have waited 30 s. It needs a journey and two dependencies.
+    The fault lasts until these calls time out, or for 30 s. This question needs a journey and two dependencies.
     Stores are included only with `--restart`.
 
-    A call counts as `no-timeout` only if a request of its own waited for it. Where one hanging call blocks the others,
-    `hanging` tests them one by one.
+    A call is reported as `no-timeout` only if a user's request waited for that particular call. If one hanging call
+    blocks the other calls, the `hanging` question tests them one by one.
     """
 
     circumstance = "while a call to {dependency} hung"

@@ -5,7 +5,7 @@ from engine.experiment.until import Until
 class Unreachable(Question):
     """Calls and attempts to connect get no answer, which shows the connect timeout.
 
-    It lasts until the caller has given up 3 attempts, and at most 33 s.
+    The fault lasts until 3 connection attempts have timed out, or 33 s at most.
     """
 
     circumstance = "while {dependency} was unreachable"

@@ -25,7 +25,7 @@ MAX_NAME = 80  # characters
 class BackgroundStopped(Rule):
     """An error of a dependency ends a thread or task. The process runs on, but that work no longer happens.
 
-    The finding names the thread if the log has the report of Python, asyncio, Java or Ruby on the uncaught error.
+    The finding names the thread if Python, asyncio, Java or Ruby logged the uncaught error.
 
     Cause: The loop of a scheduler, poller or consumer does not catch errors, and nothing starts it again.
 

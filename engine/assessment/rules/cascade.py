@@ -13,7 +13,7 @@ SATURATED = 0.5  # calls for each pass of the journeys that usually make one or 
 
 
 class Cascade(Rule):
-    """A journey fails while a dependency hangs that this journey never calls, or while a lock blocks only others.
+    """A hanging dependency or a locked table also breaks a journey that does not need it.
 
     Cause: Calls that wait for the dependency have taken all threads or pooled connections, or they block the event
     loop.

@@ -27,12 +27,13 @@ UNNOTICED_WORKER, UNNOTICED, WORKER = 10, 20, 30
 class Crash(Rule):
     """A process exits because a dependency fails, even if a supervisor starts it again.
 
-    A worker that ends in an orderly way is no crash. Neither is a process that ends in the same way without a fault. If
-    a master kills a worker that hangs, the finding is `no-timeout`.
+    A worker's orderly exit is not a crash. An exit that also happens without a fault is not a crash either. If a
+    master kills a worker that hangs, the finding is `no-timeout`.
 
-    A crash is critical if the service stays down, also inside a container that runs on, or if requests fail while a
-    whole node is gone. It is low if a master replaces a worker and no request fails. Crashes in different functions are
-    separate findings, as is an error event of Node.js without a listener. One closes when its fault shows only others.
+    A crash is critical if the service stays down, even if its container keeps running. It is also critical if
+    requests fail while a whole node is down. Its severity is low if a master replaces a worker and no request
+    fails. Crashes in different functions are separate findings. An unhandled `error` event in Node.js is also a
+    separate finding. A finding closes when its fault no longer causes that particular crash.
 
     Cause: Nothing catches the error of a call, or the error event of an idle connection.
 

@@ -14,7 +14,7 @@ WITHOUT_FAULT = "Reject the second write, for example with a unique constraint. 
 
 
 class DuplicateEffect(Rule):
-    """One pass of a journey has its effect twice, such as two charges for one order.
+    """One user action takes effect twice, such as two charges for one order.
 
     Cause: A caller retries a request whose response was lost, or a queue delivers a job again. The receiver does the
     work both times.

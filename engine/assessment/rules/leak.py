@@ -22,8 +22,9 @@ PER_ERROR = 0.4  # connections; the first errors use up those that were idle
 class Leak(Rule):
     """After repeated errors, a service's pool stays exhausted, or its connections grow with each error.
 
-    A pool that grows to its size is sound. So are one idle connection for each thread, and sockets that are closed
-    soon. Growth counts only if two runs show it, and not during a delay or a hang.
+    It is normal for a pool to grow to its maximum size. One idle connection per thread is also normal, as are
+    sockets that close soon afterwards. Growth counts only if two runs show it. Growth during a delay or a hang is
+    ignored.
 
     Cause: The code releases a connection or closes a response only when the call succeeds.
 

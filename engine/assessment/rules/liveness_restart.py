@@ -12,11 +12,12 @@ from engine.judge.journey_result import FAILED
 
 
 class LivenessRestart(Rule):
-    """A supervisor restarts a service because a dependency fails. The restart can't bring that back.
+    """A supervisor restarts a service because a dependency fails. The restart can't fix the dependency.
 
-    The liveness probe calls the dependency, or it waits behind requests that do. The evidence is the kubelet's event.
-    Without that event, an exit by SIGTERM or SIGKILL counts in a pod that has such a probe and was not deleted.
-    Under other supervisors, the service is stopped and started again while its health check fails.
+    The liveness probe calls the dependency, or it waits behind requests that do. The evidence is the kubelet's
+    event. Without that event, chaosboard blames the probe if the container exits on SIGTERM or SIGKILL and its pod
+    was not deleted. Outside Kubernetes, the finding appears if a supervisor restarts the service while its health
+    check fails.
 
     Cause: The liveness probe and the readiness probe share one health page, which checks every dependency.
 

@@ -19,7 +19,7 @@ IN_PLACE = "Make {} write a new file, check that it is whole, and then rename it
 
 
 class LostWrites(Rule):
-    """A store has lost writes that it had acknowledged, in a failover, when its only node ended, or on a full disk.
+    """A store lost acknowledged writes because of a failover, a crash of its only node, or a full disk.
 
     Cause: The store acknowledges a write before a replica or the disk has it.
 

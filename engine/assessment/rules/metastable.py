@@ -8,10 +8,10 @@ from engine.assessment.rules._outages import still_failed, unrecovered, was_over
 class Metastable(Rule):
     """After a short stall, journeys keep failing until the load drops.
 
-    That can happen at the usual load, or only at a higher one, which the search for the tipping point finds.
+    This can happen at the usual load, or only at a higher load. `--tipping-point` searches for that load.
 
-    Cause: The service works on queued requests whose callers have left, and retries add more. So the queue never
-    shrinks.
+    Cause: The service works on queued requests whose callers have already given up, and retries add more. So the
+    queue never shrinks.
 
     Example: The database stalls for 5 s at 15 orders a second. From then on, each request waits in the queue for longer
     than its timeout.

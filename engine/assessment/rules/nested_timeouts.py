@@ -11,11 +11,12 @@ STILL_OPEN = 0.25  # seconds before the end of a fault, from which on a pass may
 
 
 class NestedTimeouts(Rule):
-    """A request has failed while a service behind its caller still waits for a hanging dependency, or retries.
+    """A user's request has already failed, but a service further down the chain is still waiting or retrying.
 
     This is a risk. The service goes on working for a request that has ended, and a write may succeed after the user got an error.
 
-    Cause: An inner timeout, times its attempts, is longer than an outer one, and the deadline is not passed on.
+    Cause: An inner call, with all its retries, can take longer than the outer timeout. The deadline is not passed
+    on.
 
     Example: The front end gives the checkout 1 s, and the checkout gives the payment provider 3 s. The card can be
     charged 2 s after the customer saw an error.

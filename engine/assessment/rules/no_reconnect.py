@@ -41,13 +41,13 @@ AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, 
 
 
 class NoReconnect(Rule):
-    """A journey still fails 60 s after the rollback although the dependency answers, or an effect no longer arrives.
+    """The dependency is back, but 60 s later a journey still fails or its data no longer arrives.
 
-    Its calls must fail, or its connection must never be made again. If a service that can connect makes no call, the
-    finding is `slow-recovery`. If its process has exited, the finding is `crash`.
+    This applies if the service's calls keep failing, or if it never reconnects. If the service can connect but
+    makes no calls, the finding is `slow-recovery`. If its process has exited, the finding is `crash`.
 
-    Cause: The service opens its connection or subscription once, and never replaces it. Or it sets up something only
-    once that the dependency forgets, such as a transient exchange.
+    Cause: The service opens its connection or subscription once, and never replaces it. It may also fail to
+    recreate something that the dependency loses in a restart, such as a transient exchange.
 
     Example: A service keeps one global database connection. After a restart of the database, each query fails until the
     service restarts too.

@@ -28,9 +28,9 @@ _BLOCKING = re.compile(
 class NoTimeout(Rule):
     """A call to a hanging dependency still waits after 30 s, and so do the users or a worker.
 
-    A wait of 25 s counts too if the death of the process ended it, and one of 10 s if a liveness probe did.
-    So does any wait that a master ended by killing its worker. A timeout that was measured, also one
-    of 30 s, is only shown in the matrix.
+    Shorter waits count if the process was killed while it waited. The minimum is then 25 s, or 10 s if a liveness
+    probe killed the process. There is no minimum if a master process killed its own worker. If the call does time
+    out, even after 30 s, there is no finding, and the dependency matrix shows the timeout.
 
     Cause: The client has no timeout, which is the default of many libraries, or it limits only the time to connect.
 

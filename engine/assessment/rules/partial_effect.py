@@ -10,9 +10,10 @@ from engine.judge.journey_result import LOST, MAX_MARKS, PARTIAL, EffectResult
 
 
 class PartialEffect(Rule):
-    """A failed pass leaves one effect without another that it requires, such as a charge without an order.
+    """A failed request leaves its work half done, such as a charge without an order.
 
-    A pending order without a charge is sound, and so is a refund within the effect's `within`.
+    A pending order without a charge is acceptable. A charge is also acceptable if it is refunded before the data
+    check stops waiting.
 
     Cause: The service changes two systems in turn, and nothing completes or reverses the first change when the second
     fails.

@@ -10,7 +10,7 @@ from engine.judge.journey_effects import as_done
 class RetryRefused(Rule):
     """A request fails, and is refused when the user sends it again, although its work is not done.
 
-    A refusal is sound if each effect of the first attempt has arrived.
+    Refusing the retry is correct if the first attempt stored all its data.
 
     Cause: The service stores a record or a key before the step that fails, and nothing removes it or finishes the work.
 

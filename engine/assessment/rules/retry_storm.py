@@ -18,8 +18,8 @@ LOOP_RATE, WORKER_LOOP_RATE = 50, 150  # calls per second; a worker retries all 
 class RetryStorm(Rule):
     """While a dependency fails, its caller sends it far more calls than usual.
 
-    The limit is 6 times the usual calls of a pass, or 5 times if the caller does not back off. Calls that repeat in a
-    loop of their own count too.
+    The threshold is 6 times the usual number of calls, or 5 times if the caller does not back off. Retries in a
+    background loop count too.
 
     Cause: Retries have no limit or no pause, or several layers each retry.
 

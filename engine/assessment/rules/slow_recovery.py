@@ -14,8 +14,8 @@ SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circu
 class SlowRecovery(Rule):
     """A journey fails for more than 12 s after the dependency is back, and then recovers by itself.
 
-    It also counts if the journey still fails at the end of the run, at once and without a call, although its service
-    can open new connections. A circuit breaker that tries again within seconds is sound.
+    The finding also appears if, at the end of the run, the service could reconnect but still fails requests without
+    calling the dependency. A circuit breaker that tries again within seconds is acceptable.
 
     Cause: The service caches an error, or waits long before its next attempt.
 

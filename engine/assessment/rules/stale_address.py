@@ -10,7 +10,8 @@ KEPT = 32.0  # seconds: above the 30 s for which the JVM keeps an address
 class StaleAddress(Rule):
     """A service keeps calling an old address, and does not look its name up again within 35 s or the name's TTL.
 
-    One lookup by any part of the service counts for all of it.
+    If any part of the service resolves the name again, chaosboard assumes that the whole service uses the new
+    address.
 
     Cause: The service resolves the name once, at its start.
 

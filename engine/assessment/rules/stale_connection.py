@@ -26,13 +26,14 @@ _BROKEN = re.compile(r"(?i)connection reset|ECONNRESET|broken pipe|closed the co
 class StaleConnection(Rule):
     """Requests fail on connections that were reset while idle, or a caller keeps a silent connection for 30 s.
 
-    A background loop may meet the reset connections before any request does. Its logged error counts if requests use
-    the same connections.
+    A background loop may use the reset connections before any request does. If requests share these connections, an
+    error logged by that loop is enough for the finding.
 
     Reset and silent connections are separate findings, since each needs its own fix. Their keys end in `:after-reset`
     and `:after-silence`.
 
-    One timeout on each silent connection is sound. So is a subscriber with TCP keepalive or pings.
+    It is acceptable for each silent connection to cause one timeout. A subscriber that uses TCP keepalive or pings
+    gets no finding.
 
     Cause: A pool hands out connections without checking them, or keeps one after it has timed out.
 

@@ -14,12 +14,12 @@ from engine.assessment.sign import named, worst_first
 class StalePrimary(Rule):
     """A service keeps its connections to a node that refuses writes, although new connections reach the leader.
 
-    It is a risk if the store is a single node under your control, which no failover can demote.
+    If the store is a single node that you run yourself, no failover can happen, so this is only a risk.
 
     Cause: The pool checks only that a connection answers, and a read-only node does.
 
-    Example: A managed database fails over, and its old writer comes back as a reader. The pool reconnects before the
-    name has moved, and each INSERT fails until the service restarts.
+    Example: A managed database fails over, and its old writer comes back as a reader. The pool reconnects before
+    DNS points to the new writer, and each INSERT fails until the service restarts.
     """
 
     title = "Stale primary"

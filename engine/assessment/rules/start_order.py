@@ -21,9 +21,9 @@ LIMITS = {
 
 
 class StartOrder(Rule):
-    """A service that starts while a dependency is away stays down or never connects, even after the dependency is back.
+    """If a service starts while a dependency is down, it exits or never connects, even after the dependency is back.
 
-    A sound service connects on first use, retries, or exits and is restarted by its supervisor.
+    A resilient service connects on first use, retries, or exits and is restarted by its supervisor.
 
     Cause: The service tries to connect once at its start, and nothing tries again.
 

@@ -29,7 +29,7 @@ GATEWAY_ERRORS = (0, 502)  # no answer, or a balancer's word for that
 
 
 class UncleanShutdown(Rule):
-    """A graceful restart cuts off requests that the node has read, or loses acknowledged jobs.
+    """A graceful restart cuts off requests that are in progress, or loses acknowledged jobs.
 
     A request is cut off if the node then closes its connection, or answers with a status of 500 or more.
     Refused connections, the listen backlog and idle connections don't count.

@@ -10,12 +10,12 @@ from engine.judge.journey_result import ChangedAnswers, FailedRequest
 
 
 class WrongAnswer(Rule):
-    """While a required dependency fails, a request succeeds, but its answer is empty, cut off, lacks a value, or is an error.
+    """While a required dependency fails, a request reports success but returns empty, incomplete or error content.
 
-    A fallback for an optional dependency is sound. So are cached data, a queued write, and an answer that calls itself
-    degraded.
-    A part is lacking if every answer before the fault had it, and 75% of those under the fault don't, or the last 6.
-    JSON is compared up to 2 MiB, and other text up to 256 KiB. For a request that writes a mark, only an error counts.
+    A fallback for an optional dependency is acceptable. Cached data, a queued write and a response marked as
+    degraded are acceptable too. chaosboard looks for content that every response had before the fault. That content
+    counts as missing if 75% of the responses during the fault lack it, or if the last 6 do. JSON is compared up to
+    2 MiB, and other text up to 256 KiB. Responses to write requests are checked only for error messages.
 
     Cause: The code catches the error and answers with a default value and a good status.
 

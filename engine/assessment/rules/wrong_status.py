@@ -12,9 +12,10 @@ MIN_BLAMED = 2  # passes; a single login may have expired by chance
 class WrongStatus(Rule):
     """A dependency fails, and the user gets status 401, 403 or 404, or the login page, in place of an error.
 
-    It counts even if a new login gets past it. A journey that meets such answers without a fault is not tested.
+    This is a finding even if logging in again helps. A journey is not tested if it also gets such responses without
+    a fault.
 
-    Cause: The code takes a failed lookup for one that found nothing.
+    Cause: The code treats a failed lookup as "not found".
 
     Example: The session store is down for a moment. Each user is logged out, and a client deletes its token.
     """
