@@ -80,17 +80,10 @@ def loaders() -> Iterator[Loader]:
 
 
 def stores() -> Iterator[Library]:
-    """The settings that the kinds of service advise, in the form of libraries."""
+    """The settings that the kinds of service advise, in the form of libraries. `bench.advice` has the proven ones."""
     for name, kind in kinds.built_in():
-        remedies = [
-            remedy for advice in (kind.advice, *kind.advice_with.values()) for remedy in advice.values()
-        ]
-        settings = [
-            part
-            for remedy in remedies
-            if remedy.setting
-            for part in re.split(", (?:or )?| and ", remedy.setting)
-        ]
+        unproven = (safeguard for safeguard in kind.safeguards if not safeguard.is_proven)
+        settings = [safeguard.code_of(setting) for safeguard in unproven for setting in safeguard.settings]
         yield Library(name, "", [name], {setting: f"`{setting}`" for setting in settings})
 
 

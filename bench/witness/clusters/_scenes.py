@@ -25,7 +25,7 @@ def play(cluster: Cluster, scenes: Mapping[Path, str]) -> None:
     run("ip link set lo up")
     cluster.up()
     wait_for(cluster.is_ready)
-    services = _discover(cluster)
+    services = discover(cluster)
     for folder, scene in scenes.items():
         wait_for(cluster.is_ready)
         shutil.rmtree(folder, ignore_errors=True)
@@ -34,7 +34,7 @@ def play(cluster: Cluster, scenes: Mapping[Path, str]) -> None:
         _record(cluster, folder)
 
 
-def _discover(cluster: Cluster) -> list[Json]:
+def discover(cluster: Cluster) -> list[Json]:
     """Returns the cluster's own service first."""
     found = json.loads(subprocess.check_output([*CHAOSBOARD, "discover", "--json", cluster.url]))
     services = [row["service"] for row in found["services"]]

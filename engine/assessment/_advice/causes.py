@@ -18,10 +18,6 @@ DAMAGED = Advice("Check that a node notices damaged files, and rebuilds them fro
 UNEXPLAINED = Advice(
     "Check in the logs whether the data expired, or was evicted or deleted. No crash or failover was seen."
 )
-READ_FROM_LEADER = Advice(
-    "Read from the leader wherever a read must be current. The workload read from replicas. "
-    "Cost: more load on the leader."
-)
 
 
 def has_failed_over(result: Result) -> bool:
@@ -42,14 +38,11 @@ def for_loss(store: Store, *, alone: bool) -> Advice:
 
 
 def for_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
-    reads_replicas = any(row.value == "replicas" for row in store.values("read_from"))
     if any(each["kind"] in STALE or short_name(each) == STALE_READ for each in anomalies):
-        advice = store.advice("stale-read")
-    elif any(each["kind"] in UNISOLATED or each.get("rules_out") for each in anomalies):
-        advice = store.advice("isolation")
-    else:
-        advice = store.advice("stale-read" if reads_replicas else "anomaly")
-    return READ_FROM_LEADER if reads_replicas and not advice.code else advice
+        return store.advice("stale-read")
+    if any(each["kind"] in UNISOLATED or each.get("rules_out") for each in anomalies):
+        return store.advice("isolation")
+    return store.advice("stale-read" if store.reads_replicas else "anomaly")
 
 
 def for_slow_failover(store: Store, faults: Sequence[Fault], outage: float | None) -> Advice:

@@ -27,6 +27,10 @@ ALREADY_SET: dict[Finding, str] = {
     "slow-failover": "Check in the logs what delayed the failover, or allow it more time. "
     "The failure-detection timeout is already short.",
 }
+READ_FROM_LEADER = Advice(
+    "Read from the leader wherever a read must be current. The workload read from replicas. "
+    "Cost: more load on the leader."
+)
 BROADER: dict[Finding, Finding] = {
     "stale-read": "anomaly",
     "isolation": "anomaly",
@@ -52,7 +56,13 @@ class Store:
                 return Advice.to_apply(safeguard, changes)
         if fitting and not any(change for each in fitting for change in self._changes(each)):
             return Advice(fitting[0].if_set or ALREADY_SET[broader])
+        if finding == "stale-read" and self.reads_replicas:
+            return READ_FROM_LEADER
         return Advice(*self._remedy(finding) or self._remedy(broader) or USUAL[broader])
+
+    @property
+    def reads_replicas(self) -> bool:
+        return any(row.value == "replicas" for row in self.values("read_from"))
 
     def values(self, setting: str) -> list[SettingValue]:
         service = "" if self.name == self.result.target else self.name

@@ -126,7 +126,7 @@ def for_writes(result: Result, kind: str, *, alone: bool) -> Iterator[Advice]:
         check for check in result.checks if check.verdict is Verdict.VIOLATED and not only_lost(check)
     ]
     # A kind's own advice, such as an isolation level, also fits findings without a story.
-    if any(check.stories or "anomaly" in kinds.of(kind).advice for check in violated):
+    if any(check.stories or kinds.of(kind).advice.keys() & {"anomaly", "isolation"} for check in violated):
         yield for_anomalies(result, kind, alone=alone)
 
 

@@ -21,7 +21,7 @@ from engine.judge.result import Result
 from engine.target import Target
 from engine.undo import store
 from tests.support.databases import patroni_runs
-from tests.support.databases.failovers import failover
+from tests.support.databases.failovers import failover, settings
 from tests.support.databases.patroni import PATRONI, Cluster, ask, running_cluster
 from tests.support.faults.injections import Injection, injected, prepared
 from tests.support.faults.injections import state as state
@@ -68,6 +68,7 @@ def test_discovery_proposes_one_service_behind_haproxy(
 
 def test_the_time_for_a_failover_is_read_from_the_api(cluster: Cluster) -> None:
     assert failover(cluster.document()) == (309, "Patroni's primary_start_timeout (300) and loop_wait (2)")
+    assert settings(cluster.document())["primary_start_timeout"] == ["300"]
 
 
 @pytest.mark.parametrize("synchronous", [False, True], ids=["asynchronous", "synchronous_mode"])

@@ -14,7 +14,7 @@ from engine.json_object import Json
 from engine.kinds.postgres import patroni_failover
 from engine.target import Target
 from tests.engine.probes.test_redis_clusters import PASSWORD, server
-from tests.support.databases.failovers import failover
+from tests.support.databases.failovers import failover, settings
 from tests.support.databases.logins import service, started
 from tests.support.harness.deadline import until
 
@@ -40,6 +40,7 @@ sentinel down-after-milliseconds shop 60000
         with started(["redis-server", str(conf), "--sentinel"], sentinel):
             until(lambda: failover(document) == expected)
             assert failover(service("redis", sentinel, sentinel="shop", password=PASSWORD)) == expected
+            assert settings(document)["down-after-milliseconds"] == ["60000"]
             assert failover_of(Target.from_dict(document), live=False).seconds == 35
 
 

@@ -29,7 +29,7 @@ from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 from tests.engine.twins.sweep import started
 from tests.engine.workloads.test_workloads import judged, recorded
-from tests.support.databases.failovers import failover
+from tests.support.databases.failovers import failover, settings
 from tests.support.databases.mongodb import direct
 from tests.support.faults.injections import injected
 from tests.support.harness.deadline import DEADLINE, until
@@ -262,6 +262,7 @@ def test_discovery_makes_one_service_of_the_members(
 
 def test_the_time_for_a_failover_is_read_from_the_configuration(cluster: Cluster) -> None:
     assert failover(cluster.document()) == (16.5, "settings.electionTimeoutMillis (10000)")
+    assert settings(cluster.document())["settings.electionTimeoutMillis"] == ["10000"]
 
 
 def test_one_address_finds_each_member_once_although_they_name_their_proxies(cluster: Cluster) -> None:

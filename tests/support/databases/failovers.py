@@ -4,6 +4,7 @@ from typing import Any
 from unittest.mock import patch
 
 from engine.inspection._dependencies import failover as _failover
+from engine.run import _settings
 from engine.target import Target
 from tests.support.harness.deadline import DEADLINE
 
@@ -11,3 +12,10 @@ from tests.support.harness.deadline import DEADLINE
 def failover(document: dict[str, Any]) -> _failover.Failover:
     with patch.object(_failover, "TIMEOUT", DEADLINE):
         return _failover.failover_of(Target.from_dict(document))
+
+
+def settings(document: dict[str, Any]) -> dict[str, list[str]]:
+    """The values of each setting that a run would store."""
+    with patch.object(_settings, "TIMEOUT", DEADLINE):
+        rows = list(_settings.of_servers(Target.from_dict(document)))
+    return {row.name: [other.value for other in rows if other.name == row.name] for row in rows}

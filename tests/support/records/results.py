@@ -41,6 +41,10 @@ def judgement(name: str, verdict: str, **parts: Any) -> dict[str, Any]:
     return {"name": name, "verdict": verdict, "headline": "", **parts}
 
 
+def setting(name: str, value: str, **parts: Any) -> dict[str, Any]:
+    return {"service": "", "name": name, "value": value, "nodes": ["n1"], **parts}
+
+
 def undescribed(data: Any, schema: dict[str, Any], path: str = "") -> Iterator[str]:
     """The keys in `data` of which a JSON Schema knows nothing, by their paths."""
     schema = schema.get("anyOf", [schema])[0]

@@ -1,0 +1,111 @@
+"""For each setting that chaosboard advises, an experiment that fails without it."""
+
+from dataclasses import dataclass, field
+
+from bench.advice import _servers as servers
+from engine.json_object import Json
+from engine.kinds import Finding
+
+
+@dataclass(frozen=True)
+class Case:
+    servers: servers.Servers
+    finding: Finding
+    setting: str  # that the advice must name first
+    expect: Json
+    faults: tuple[Json, ...] = ()
+    workload: str = "set"
+    options: Json = field(default_factory=dict)  # of the workload
+    weak: tuple[str, ...] = ()  # settings of the servers in the first run
+
+    @property
+    def name(self) -> str:
+        return f"{self.servers.kind}-{self.finding}-{self.setting}"
+
+
+def crash(system: servers.Servers, setting: str, *weak: str, workload: str = "set", **client: object) -> Case:
+    fault = {"for": "1s", "kill": {"nodes": "all"}}
+    return Case(system, "crash", setting, {"lost_writes": 0}, (fault,), workload, {"client": client}, weak)
+
+
+def cut(system: servers.Servers, setting: str, seconds: int, **client: object) -> Case:
+    fault = {"for": f"{seconds}s", "partition": {"topology": "leader-alone"}}
+    return Case(
+        system, "failover", setting, {"lost_writes": 0}, (fault,), options={"client": client, "rate": "20/s"}
+    )
+
+
+def stale(system: servers.Servers, setting: str) -> Case:
+    options = {"clients": 6, "rate": "400/s", "keys": 2, "read_from": "replicas"}
+    return Case(system, "stale-read", setting, {"linearizable": True}, workload="register", options=options)
+
+
+def unisolated(system: servers.Servers) -> Case:
+    options = {"clients": 8, "rate": "400/s", "keys": 2, "client": {"isolation": "read-committed"}}
+    return Case(
+        system,
+        "isolation",
+        "isolation",
+        {"isolation": "serializable"},
+        workload="list-append",
+        options=options,
+    )
+
+
+def slow(system: servers.Servers, setting: str, limit: int, *weak: str, is_silent: bool = False) -> Case:
+    fault: Json = {"for": "60s", "until": "new leader"}
+    fault |= (
+        {"partition": {"topology": "leader-alone"}}
+        if is_silent
+        else {"kill": {"nodes": "leader", "keep_down": True}}
+    )
+    finding: Finding = "slow-detection" if is_silent else "slow-failover"
+    return Case(
+        system,
+        finding,
+        setting,
+        {"new_leader_within": f"{limit}s"},
+        (fault,),
+        options={"rate": "5/s"},
+        weak=weak,
+    )
+
+
+FLUSH = "innodb_flush_log_at_trx_commit"
+CASES = (
+    crash(servers.Redis(), "appendonly"),
+    cut(servers.Redis(), "WAIT", 15),
+    slow(servers.Sentinels(), "down-after-milliseconds", 10, "down-after-milliseconds 30000"),
+    slow(servers.RedisCluster(), "cluster-node-timeout", 10, "cluster-node-timeout 15000"),
+    crash(
+        servers.Postgres(nodes=1), "synchronous_commit", "synchronous_commit = off", "wal_writer_delay = 10s"
+    ),
+    unisolated(servers.Postgres(nodes=1)),
+    cut(servers.Patroni(), "synchronous_mode", 35),
+    slow(servers.Patroni(synchronous=True), "primary_start_timeout", 15),
+    slow(
+        servers.Patroni(synchronous=True),
+        "ttl",
+        28,
+        "ttl: 45",
+        "loop_wait: 10",
+        "retry_timeout: 10",
+        is_silent=True,
+    ),
+    crash(servers.Mariadb(), FLUSH, f"{FLUSH}=0"),
+    unisolated(servers.Mariadb()),
+    stale(servers.Galera(), "wsrep_sync_wait"),
+    crash(servers.Mysql(nodes=1), FLUSH, f"{FLUSH}=0"),
+    unisolated(servers.Mysql(nodes=1)),
+    crash(servers.Mongodb(nodes=1), "w", w="1"),
+    cut(servers.Mongodb(election_timeout=5.0), "w", 18, w="1"),
+    stale(servers.Mongodb(), "read_from"),
+    slow(servers.Mongodb(), "settings.electionTimeoutMillis", 8),
+    stale(servers.Etcd(), "read_from"),
+    slow(servers.Etcd(), "election-timeout", 3, "--election-timeout=5000"),
+    crash(
+        servers.Rabbitmq(nodes=1), "x-queue-type", workload="queue", queue_type="classic", persistent=False
+    ),
+    crash(servers.Opensearch(nodes=1), "index.translog.durability", durability="async", number_of_replicas=0),
+    cut(servers.Kafka(), "acks", 25, acks="1"),
+)

@@ -1,0 +1,180 @@
+"""Advice follows from the cause of a failure, and from the settings that the run has read."""
+
+from dataclasses import replace
+
+import pytest
+
+from bench.advice._cases import CASES
+from engine import kinds
+from engine.assessment import _libraries
+from engine.assessment._advice import Advice, Change, Store
+from engine.assessment._runs import findings_of
+from engine.assessment._runs.remedies import for_run
+from engine.judge.result import Result
+from tests.support.records import results
+from tests.support.records.ordinary_runs import record
+
+NODES = ["n1", "n2", "n3"]
+LOST = {"operations": {"acknowledged": 9, "lost": 3}}
+CRASH = {"faults": [results.fault(name="kill", nodes=NODES)], **LOST}
+SAFEGUARDS = [(name, safeguard) for name, kind in kinds.built_in() for safeguard in kind.safeguards]
+
+
+def elected(after):
+    return {"leader_changes": [{"lost_at": 2.0, "elected_at": 2.0 + after, "from": "n1", "to": "n2"}]}
+
+
+def late(fault, election, outage=None):
+    return elected(election) | {
+        "faults": [results.fault(name=fault)],
+        "expectations": [results.judgement("recovers", "violated")],
+        "recovery": {"broken": True, "time_to_recover_from_injected": outage or election},
+    }
+
+
+def anomaly(kind):
+    return {"checks": [results.judgement("check", "violated", findings=[{"kind": kind}])]}
+
+
+CUT = {"faults": [results.fault(name="partition", nodes=NODES)], **elected(5), **LOST}
+
+
+def result(parts, settings):
+    pairs = (each.split("=") for each in settings.split())
+    return Result.from_dict(parts | {"settings": [results.setting(*pair) for pair in pairs]})
+
+
+def advice(kind, parts, settings=""):
+    return for_run(result(parts, settings), kind, NODES)[0]
+
+
+GALERA = "setup=Galera read_from=replicas client.isolation=serializable"
+PATRONI = "setup=Patroni ttl=30 loop_wait=2 retry_timeout=5 primary_start_timeout=300"
+
+
+@pytest.mark.parametrize(
+    ("kind", "parts", "settings", "code"),
+    [
+        ("redis", CRASH, "appendonly=no appendfsync=always client.wait=0", "appendonly yes"),
+        ("redis", CUT, "appendonly=no client.wait=0", "WAIT 1 1000"),
+        ("postgres", CRASH, "synchronous_commit=off fsync=off", "synchronous_commit = on"),
+        ("mariadb", anomaly("stale read"), f"{GALERA} wsrep_sync_wait=6", "wsrep_sync_wait=1"),
+        ("mongodb", CUT, "w=majority client.w=1", "w: majority"),
+        ("mongodb", CUT, "w=1", "w: majority"),
+        ("postgres", late("kill", 40), PATRONI, "primary_start_timeout: 0, ttl: 20"),
+        ("postgres", late("pause", 30), PATRONI, "ttl: 20"),
+    ],
+)
+def test_the_cause_decides_which_settings_to_change(kind, parts, settings, code):
+    found = advice(kind, parts, settings)
+    assert (found.code, found.is_certain) == (code, True)
+
+
+@pytest.mark.parametrize(
+    ("kind", "parts", "settings", "words"),
+    [
+        ("postgres", CRASH, "synchronous_commit=local fsync=on", "unlogged"),
+        ("mariadb", CRASH, "innodb_flush_log_at_trx_commit=2", "data directory"),
+        ("mariadb", CUT, GALERA, "enough nodes"),
+        ("mariadb", anomaly("stale read"), f"{GALERA} wsrep_sync_wait=7", "don't explain"),
+        ("mariadb", anomaly("lost update"), "setup=Galera client.isolation=serializable", "one node"),
+        ("redis", CUT, "client.wait=2", "enough replicas"),
+        ("redis", {"faults": [results.fault(name="truncate-files")], **LOST}, "appendonly=no", "damaged"),
+        ("redis", {"faults": [results.fault(nodes=NODES)], **LOST}, "appendonly=no", "No crash or failover"),
+        ("redis", late("kill", 4), "setup=Sentinel down-after-milliseconds=1000", "already short"),
+        ("mongodb", late("stop", 1), "settings.electionTimeoutMillis=10000", "how long"),
+        ("mongodb", late("kill", 10, outage=60), "settings.electionTimeoutMillis=10000", "your clients"),
+    ],
+)
+def test_a_setting_that_is_in_place_or_is_not_the_cause_is_not_advised(kind, parts, settings, words):
+    found = advice(kind, parts, settings)
+    assert (found.code, found.as_fix.split()[0]) == ("", "Check")
+    assert words in found.as_fix
+
+
+def test_advice_gives_both_values_the_nodes_and_the_cost():
+    rows = [
+        results.setting("synchronous_commit", "on"),
+        results.setting("synchronous_commit", "off", nodes=["n2"]),
+    ]
+    assert Store(Result.from_dict({"settings": rows}), "postgres").advice("crash").as_fix == (
+        "Use `synchronous_commit = on` (now `off` on n2) on each node. Cost: each write waits for the disk."
+    )
+
+
+def test_what_was_not_read_is_something_to_check():
+    assert advice("postgres", CRASH).as_fix.startswith("Check that you use `synchronous_commit = on` on")
+    of_application = Store(result(CUT, "w=majority client.w=1"), "mongodb", by_workload=False)
+    assert of_application.advice("failover").as_fix.startswith("Check that you use `w: majority` in your")
+    other = Store(result(CRASH, "synchronous_commit=off"), "postgres", "another")
+    assert not other.advice("crash").is_certain
+
+
+def test_a_workload_can_repeat_the_run_with_the_advised_option():
+    workload = {"rate": "5/s", "client": {"wait_timeout": "2s"}}
+    changed = advice("redis", CUT, "client.wait=0").applied_to(workload)
+    assert changed == {"rate": "5/s", "client": {"wait_timeout": "2s", "wait": 1}}
+
+
+def test_only_advice_that_the_benchmark_follows_is_an_instruction():
+    followed = [
+        safeguard
+        for kind, safeguard in SAFEGUARDS
+        for case in CASES
+        if (kind, safeguard.settings[0].name) == (case.servers.kind, case.setting)
+        and case.finding in safeguard.against
+    ]
+    for kind, safeguard in SAFEGUARDS:
+        changes = [Change(each.name, ("weak",), each.value, each.name) for each in safeguard.settings]
+        assert safeguard in followed or Advice.to_apply(safeguard, changes).as_fix.startswith("Check "), kind
+        assert not changes[1:] or Advice.to_apply(safeguard, changes[1:]).as_fix.startswith("Check "), kind
+    assert Advice("From a plug-in.", "locks=on").as_fix.startswith("Check ")
+
+
+def test_each_advised_setting_is_read():
+    for kind, safeguard in SAFEGUARDS:
+        assert all(each.option or each.name in kinds.of(kind).settings for each in safeguard.settings), kind
+
+
+NO_UPSTREAMS = (
+    '[error] 7#7: *9 no live upstreams while connecting to upstream, client: ::1, server: , request: "GET /"'
+)
+
+
+def outage(fault_name, line=""):
+    """Users got errors and slow answers, and recovered within the limit."""
+    run = record("haproxy-kill")
+    fault = replace(run.result.faults[0], name=fault_name)
+    at = {"at": fault.injected_at, "last_at": fault.injected_at + 1, "fault": fault.id}
+    row = {
+        "service": "lb",
+        "node": "lb",
+        "text": line,
+        "pattern": line,
+        "level": "error",
+        "new": True,
+        "count": 9,
+        **at,
+    }
+    users = replace(run.result.users, p99_wait=3.0, timed_out=0)
+    changed = replace(run.result, impact="down", faults=(fault,), users=users, measurements={"logs": [row]})
+    return replace(run, result=changed)
+
+
+def test_an_outage_within_its_limit_is_neither_a_slow_recovery_nor_a_reason_for_a_timeout():
+    run = outage("rolling-restart")
+    run = replace(run, experiment=replace(run.experiment, faults=()))
+    (found,) = findings_of(run)
+    assert (found.title, found.fix) == ("Outage", "Let the callers of web retry on another node.")
+
+
+@pytest.mark.parametrize(("fault", "is_blamed"), [("rolling-restart", True), ("kill", False)])
+def test_nginx_is_told_of_fail_timeout_if_it_skipped_a_node_that_was_up(fault, is_blamed):
+    (found,) = findings_of(outage(fault, NO_UPSTREAMS))
+    assert ("`fail_timeout=2s`" in found.fix) == is_blamed
+
+
+@pytest.mark.parametrize("has_hung", [True, False])
+def test_a_balancer_needs_a_timeout_only_for_a_node_that_hung(has_hung):
+    found = _libraries.advice("single-point", "http", [], programs=["nginx"], has_hung=has_hung)
+    assert ("proxy_read_timeout" in found.fix) == has_hung
