@@ -81,13 +81,14 @@ def _title(chart: Chart, finding: Finding, result: Result) -> str:
 
 
 def _window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:
-    """The finding's fault with all its pulses, and the time from shortly before it until the next fault."""
+    """The finding's fault with all its pulses, and the time from shortly before it until the first fault after its end."""
     step = finding.fault.partition(".")[0]
     own = [fault for fault in result.faults if fault.id.partition(".")[0] == step] or list(result.faults)
     began = min((fault.injected_at for fault in own), default=0.0)
     others = [fault for fault in result.faults if fault not in own]
     earlier = [fault.healed_at for fault in others if fault.healed_at and fault.healed_at <= began]
-    later = [fault.injected_at for fault in others if fault.injected_at > began]
+    ended = max((fault.healing_at or fault.injected_at for fault in own), default=0.0)
+    later = [fault.injected_at for fault in others if fault.injected_at > ended]
     return own, max([began - LEAD, 0.0, *earlier]), min(later, default=float("inf"))
 
 

@@ -239,6 +239,8 @@ def _advised(finding: Finding, observation: Observation, history: Sequence[Obser
         return finding
     if library and library.program:  # its settings must change, and no line of code
         finding = replace(finding, missing="")
+    if library and library.times_out and About.TIMEOUT in rule.about:
+        finding = replace(finding, label=finding.label or "Timeout too long")
     if not advice:
         return finding
     rest = rule.after_borrowed_fix if rule.borrows_fixes_of(observation) else ""

@@ -62,6 +62,7 @@ class Library:
     variants: Sequence[Variant] = ()
     empties_pool: bool = False
     pings: bool = False
+    times_out: bool = False
     skips_nodes: Mapping[str, str] | None = None
 
     def with_variant(self, variant: Variant) -> "Library":

@@ -12,6 +12,7 @@
 #   fixes     a sentence, or one for each kind of dependency. `connecting` is `no-timeout` while it connects.
 #   program   the name of its processes, if it is a server with a configuration file
 #   empties_pool  one failed call makes it discard all pooled connections, so later requests don't show a stale one
+#   times_out it has a long timeout by default, so a long wait does not mean that there is none
 #   pings     its fix for `stale-connection` finds a silent connection too. Those of other libraries are for reset ones.
 #   skips_nodes  of a balancer: the `message` that it logs when it has marked all nodes as failed, and the `fix`
 #   variants  its drivers or async forms. If the `signs` of just one match, its `fixes` and `catch` replace the library's.
@@ -454,6 +455,7 @@
         Migrations still need the database: let a supervisor restart the service, or raise `spring.flyway.connect-retries`.
 
 - name: Spring for Apache Kafka
+  times_out: true
   docs: https://docs.spring.io/spring-boot/reference/messaging/kafka.html#messaging.kafka.additional-properties
   kinds: [kafka, worker]
   frames: \borg[./]springframework[./]kafka[./]
@@ -498,6 +500,7 @@
       `new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS))`.
 
 - name: Kafka's Java client
+  times_out: true
   docs: https://kafka.apache.org/documentation/#producerconfigs
   kinds: [kafka]
   frames: \borg[./]apache[./]kafka[./]clients[./]
@@ -640,6 +643,7 @@
   docs: https://nginx.org/en/docs/http/ngx_http_proxy_module.html#proxy_read_timeout
   kinds: [http, grpc, tcp]
   program: nginx
+  times_out: true
   skips_nodes:
     message: \bno live upstreams\b
     fix: >-

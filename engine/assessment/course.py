@@ -174,7 +174,13 @@ def _repair(plan: Plan, record: Record) -> Action | None:
         return Action(RUN, restart, f"{_broken.after(plan, *begun, set()).sentence}.")
     if not checks:  # it may have healed in the pause between two runs, as from a backlog
         return Action(RUN, check) if since or (begun and _may_be_broken(begun[1])) else None
+    if _is_restart(since[-1][0]):
+        return Action(RUN, check)
+    restarted = {step.service for step, _ in since if _is_restart(step)}
     if begun is None:
+        exited = [name for name in checks[-1].not_running if name not in restarted]
+        if restart := _restart(plan, record, check, exited):
+            return Action(RUN, restart, f"{restart.service} is not running.")
         if len(checks) < FIRST_CHECKS:
             return Action(RUN, check)
         first = since[0][1]
@@ -186,11 +192,8 @@ def _repair(plan: Plan, record: Record) -> Action | None:
         ((step, result) for step, result in reversed(runs) if step.questions and result.faults),
         (check, checks[-1]),
     )
-    if _is_restart(since[-1][0]):
-        return Action(RUN, check)
     if checks[-1].doubt and not (checks[-1].not_running or _broken.crashed(last)):
         return Action(WAIT, check, f"Can't tell whether the application works: {checks[-1].doubt}.")
-    restarted = {step.service for step, _ in since if _is_restart(step)}
     suspects, why = _broken.now(plan, cause, last, since, restarted)
     if restart := _restart(plan, record, cause, [name for name in suspects if name not in restarted]):
         return Action(RUN, restart, f"{why}.")

@@ -80,7 +80,7 @@ class Finding(JsonObject):
     library: Annotated[str, "that the evidence names; `fix` then gives its own setting"] = ""
     general_fix: Annotated[str, "with a `library`: the fix that does not name it"] = ""
     experiment: Annotated[str, "the id of the experiment whose run found it; empty for an assessment"] = ""
-    label: Annotated[str, "its title, if no rule has its kind"] = ""
+    label: Annotated[str, "its title, if that is not the title of its kind"] = ""
     limit: Annotated[str, "of a run: the missed limit, which a later run must meet"] = ""
     fault_kinds: Annotated[tuple[str, ...], "without a `step`: the faults that showed it, such as kill"] = ()
     call: Annotated[str, "the single call whose fault showed it, such as `POST /v1/charges`"] = ""

@@ -35,7 +35,7 @@ class ColdStart(_ManagedRestart):
     measures: ClassVar[str] = "whether the node came up by itself"
 
     def line(self, nodes: Sequence[str]) -> str:
-        return f"restart {join(nodes)} once"
+        return f"restart {join(nodes)} during the outage"
 
     def capture(self, driver: Any, node: Node) -> Captured:
         captured = super().capture(driver, node)

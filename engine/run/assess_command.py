@@ -16,7 +16,7 @@ from engine import state as files
 from engine._terminal import status as status_line
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
 from engine.assessment._commands import changes, live_progress, sarif, verification
-from engine.assessment.plan_parts import FINDINGS, Known
+from engine.assessment.plan_parts import CHECK, FINDINGS, Known
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
 from engine.drivers import _backends
@@ -299,6 +299,9 @@ def _run(
     definition = described.experiment(step)
     if definition.exited == "start":
         known = tuple(exited_nodes.with_known_nodes(state, service) for service in definition.targets)
+        definition = replace(definition, targets=known)
+    elif step.key == CHECK:  # it can't name a service whose selector finds nothing
+        known = tuple(exited_nodes.with_known_nodes(state, service) for service in described.found().services)
         definition = replace(definition, targets=known)
     print_faults = printing_faults(step, verbose=verbose)
     labels = NodeLabels(described.services)

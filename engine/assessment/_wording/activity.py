@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 
-from engine import text
 from engine.json_object import Json
 
 STARTING = "Starting the next run"
@@ -28,7 +27,7 @@ def activity(kind: str, data: Json, active: Sequence[str] = ()) -> str:
     `active` are the lines of the faults that are active after it.
     """
     if kind == "fault" and data["state"] in ("active", "clean") and active:
-        more = f", and {text.count(len(active) - 1, 'other')}" if len(active) > 1 else ""
+        more = f" ({len(active)} faults are active)" if len(active) > 1 else ""
         return _OF_FAULTS["active"].format(line=active[-1]) + more
     if kind == "phase":
         return _OF_PHASES.get(data["phase"], "")

@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from engine.assessment.plan_parts import EACH_CALL, MEMORY_LOST, TIPPING_POINT, Step
+from engine.assessment.plan_parts import MEMORY_LOST, TIPPING_POINT, Step
 from engine.text import capitalize, join
 
-OTHER_USERS = "Faults also hit other users. Single-call faults affect only test requests if your service forwards traceparent."
+OTHER_USERS = "Other users' requests can fail or be lost."
 
 
 class PlanWarning(NamedTuple):
@@ -34,7 +34,7 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     # The last step of a dependency has its highest load.
     loads = {(step.service, step.dependency): step.warning for step in steps if TIPPING_POINT in step.asked}
     plain = list(dict.fromkeys(loads.values()))
-    if any(step.key == EACH_CALL for step in steps):
+    if steps:
         plain.append(OTHER_USERS)
     return [each for each in found if each.actions] + [PlanWarning({}, sentence) for sentence in plain]
 

@@ -1,11 +1,14 @@
 """One habit is one finding on each page, with a row for each call."""
 
+from dataclasses import replace
+
 from django.utils.html import strip_tags
 
-from apps.assessments import services
+from apps.assessments import pages_charts, services
 from apps.assessments.models import Finding
 from apps.targets.models import Environment
 from engine.assessment import Options
+from tests.support.records import assessed
 from tests.support.records.assessed import Taken
 from tests.support.rows.stored_assessments import perform
 
@@ -30,6 +33,20 @@ def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, sho
     assert "1 open finding in shop" in pages[own]
     assert "Open defects 1 1 new " in " ".join(strip_tags(pages["/"].replace("><", "> <")).split())
     assert pages["/"].count("on 2 calls of shop") == 1
+
+
+def test_a_single_card_names_its_call_in_its_title(admin_client, shop) -> None:
+    step = "all -> db#hanging"
+    assessment = perform(services.begin(shop, Options(only=(step,)), by="ada"), {step: HANGS})
+    assert "No timeout</a> from shop to db</h3>" in admin_client.get(assessment.get_absolute_url()).text
+
+
+def test_a_chart_shows_the_whole_wait_although_another_call_was_held_meanwhile() -> None:
+    result = assessed.result(assessed.step("api", "db", ["hanging"] * 3), [HANGS] * 3)
+    first, second, third = result.faults
+    result = replace(result, faults=(first, replace(second, injected_at=10.0), third))
+    finding = replace(assessed.example_report().findings[0], fault=first.id)
+    assert pages_charts._window(finding, result)[2] == third.injected_at
 
 
 def test_restarts_are_preselected_outside_production(admin_client, shop) -> None:

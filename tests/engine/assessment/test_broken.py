@@ -54,6 +54,22 @@ def test_a_service_is_broken_only_by_its_own_check_and_not_in_front_of_another(f
     assert left_broken(*failing).text == text
 
 
+@pytest.mark.parametrize("doubt", ["", "this host was overloaded"])
+def test_a_worker_that_exited_between_two_runs_is_the_one_to_restart(doubt):
+    check = replace(REFUSED, not_running=("worker",), doubt=doubt)
+    assert left_broken(check=check).text == "worker is no longer running. Restart worker."
+    assert left_broken(check=check, restarts=CALLERS).step.service == "worker"
+
+
+def test_a_worker_that_exits_before_the_first_fault_is_restarted_once():
+    restart = Step("(restart worker)", "worker", "worker", {}, {}, 10.0)
+    plan = replace(small_plan(), repairs=(*small_plan().repairs, restart))
+    gone = replace(REFUSED, not_running=("worker",))
+    tries = [Try(DB, "1", gone), Try(CHECK, "2", gone), Try(restart.key, "3", WORKS), Try(CHECK, "4", gone)]
+    assert [course.next_action(plan, tries[:n]).step.key for n in (2, 3)] == [restart.key, CHECK]
+    assert course.next_action(plan, tries).kind == course.DONE
+
+
 def test_a_check_on_an_overloaded_host_blames_and_restarts_nothing():
     action = left_broken(restarts=CALLERS, check=replace(REFUSED, doubt="this host was overloaded"))
     assert (action.kind, action.services) == (course.WAIT, ())

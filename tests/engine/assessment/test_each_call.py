@@ -255,12 +255,12 @@ def test_the_other_questions_check_the_status_and_the_retry_too(kind, changes, s
     assert under_down(**changes)[kind] == state
 
 
-def test_only_a_plan_with_single_calls_says_when_other_users_are_spared():
+def test_each_plan_warns_that_other_users_can_lose_requests():
     def warnings(*only):
         return " ".join(map(str, _wording.warnings_of(planned(Options(only=only)).steps)))
 
-    assert "other users" in warnings("calls")
-    assert "other users" not in warnings("hanging")
+    assert "Other users' requests can fail or be lost." in warnings("calls")
+    assert "Other users' requests can fail or be lost." in warnings("hanging")
 
 
 @pytest.mark.parametrize(

@@ -73,6 +73,7 @@ def test_a_proxy_gets_its_own_setting_and_is_not_asked_for_a_stack():
     stacks = [{"service": "api", "node": "n1", "missing": "No stack.", "programs": ["nginx"]}]
     found = finding_of(HANG, stacks=stacks)
     assert (found.library, found.missing) == ("nginx", "")
+    assert found.title == "Timeout too long"
     assert "proxy_read_timeout" in found.fix
 
 

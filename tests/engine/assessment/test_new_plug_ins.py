@@ -42,7 +42,7 @@ def said() -> list[object]:
     return [
         fault_words("drop-index", "db", [], 1).clause,
         step.with_warning().warning,
-        [str(warning) for warning in _wording.warnings_of([step])],
+        [str(warning) for warning in _wording.warnings_of([step]) if warning.actions],
         exit["caused"],
         f"{finding.title} {finding.place}",
     ]

@@ -17,7 +17,7 @@ from engine.judge.journey_result import (
     JourneyUnderFault,
     WrongMark,
 )
-from engine.judge.result import Fault, Outage, Phase, Recovery, Result
+from engine.judge.result import Fault, OpenWork, Outage, Phase, Recovery, Result
 from engine.verdict import Verdict
 
 RATE, USUAL, BASELINE, PAUSE, PATIENCE = 5.0, 0.012, 3.0, 3.0, 60.0
@@ -345,6 +345,13 @@ def with_effects(run: Try, only: str = "", **changes: object) -> Try:
         for j in run.result.journeys
     )
     return replace(run, result=replace(run.result, journeys=journeys))
+
+
+def with_open_jobs(run: Try) -> Try:
+    """As if a burst had kept orders in progress at each fault."""
+    effects = JOURNEYS[1].effects
+    work = tuple(OpenWork(fault.id, "order", True, effects, effects) for fault in run.result.faults)
+    return replace(run, result=replace(run.result, open_work=work))
 
 
 def assessed(

@@ -1,0 +1,76 @@
+"""A run that passes by luck closes no finding, and Verify fix repeats the experiment in the right situation."""
+
+from dataclasses import replace
+
+import pytest
+
+from apps.assessments import _findings
+from apps.runs import rejudge, services
+from apps.runs.models import Approval, Run
+from apps.targets.models import Environment
+from engine.judge.result import LeaderChange
+from engine.verdict import Verdict
+from tests.apps.assessments import test_run_findings as recorded
+from tests.apps.assessments.test_run_findings import end, finding, ran
+
+lost, sound, kill = recorded.lost, recorded.sound, recorded.kill
+
+
+def failed_over(result):
+    (fault,) = result.faults
+    change = LeaderChange(fault.injected_at, fault.injected_at + 1, fault.nodes[0], "another")
+    return replace(result, leader_changes=(change,))
+
+
+@pytest.fixture
+def lost_one(kill, lost):
+    """A kill has happened to hit the leader, which lost its last write."""
+    result = failed_over(replace(lost, operations=replace(lost.operations, lost=1)))
+    ran(kill, result)
+    return result
+
+
+def verify(client, result):
+    """Returns the number of runs and the outcome."""
+    address, runs = f"/api/v1/findings/{finding().pk}", 0
+    client.post(f"{address}/verify")
+    while run := Run.objects.filter(state="queued").first():
+        assert _findings.adjust(run, run.version.to_engine()).faults[0].fault.nodes == ["leader"]
+        end(run, result)
+        runs += 1
+    outcome = client.get(address).json()["verification"]
+    return runs, outcome["state"], outcome["text"]
+
+
+def test_a_scheduled_pass_leaves_it_open_and_starts_nothing(kill, lost_one, sound):
+    run = ran(kill, sound, trigger="schedule 1")
+    _findings.store(run.pk)
+    assert (finding().state, Run.objects.count()) == ("open", 2)
+    assert _findings.verification(finding()).text.startswith("Not seen in 1 run. That may be luck")
+    rejudge._replace(run, replace(sound, verdict=Verdict.UNKNOWN), "ada")
+    assert finding().sources.get().trials == []
+
+
+def test_five_passes_close_what_failed_twice_in_a_row(kill, lost_one, sound):
+    ran(kill, lost_one)
+    assert [ran(kill, sound) and finding().state for _ in range(5)] == [*["open"] * 4, "closed"]
+
+
+def test_verify_fix_goes_on_until_it_can_tell(admin_client, lost_one, sound):
+    assert verify(admin_client, lost_one)[:2] == (1, "found")
+    assert verify(admin_client, replace(sound, ending="aborted"))[:2] == (1, "unverified")
+    runs, state, text = verify(admin_client, failed_over(sound))
+    assert (runs, state, text.endswith("writes in progress 5 times.")) == (5, "fixed", True)
+
+
+def test_verify_fix_gives_up_after_three_runs_without_the_situation(admin_client, lost_one, sound):
+    runs, state, text = verify(admin_client, sound)
+    assert (runs, state, finding().state) == (3, "unverified", "open")
+    assert text.startswith("Not seen in 3 runs.")
+
+
+def test_an_approval_covers_one_run(admin_client, lost_one, sound):
+    Environment.objects.update(confirmation="approval")
+    assert verify(admin_client, sound)[:2] == (0, "waiting")
+    services.approve(Approval.objects.get(), "bob")
+    assert verify(admin_client, failed_over(sound))[:2] == (1, "unverified")
