@@ -76,7 +76,7 @@ def ask(site: str, task: Task, *arguments: object, seconds: float = TIMEOUT) -> 
             if answered := answers.wait(to, seconds):
                 raise_from_answer(answered)
                 return answered["result"]
-    raise Unreachable("The host of chaosboard that has this data is not responding.", "Check Board status.")
+    raise Unreachable("The chaosboard host that stores this data is not responding.", "Check Board status.")
 
 
 def ask_others(task: Task, *arguments: object, seconds: float = TIMEOUT) -> Iterator[Any]:

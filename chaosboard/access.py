@@ -72,7 +72,7 @@ def refusal(request: HttpRequest, user: Any, token: Token | None = None) -> str:
     """
     assert request.resolver_match
     if token is None and two_factor.missing(user, request.session):
-        return "Your account needs a second factor. Sign in on a page and add one."
+        return "Your account needs a second factor. Sign in to the dashboard and add one."
     route = request.resolver_match.route
     need = needed(request.method, route)
     of_board = address_of(route) in OF_THE_BOARD
@@ -81,7 +81,7 @@ def refusal(request: HttpRequest, user: Any, token: Token | None = None) -> str:
         names = ", ".join(administrators()[:3])
         return f"This needs the role {need.label}. Your role is {role.label}. An administrator can change it: {names}."
     if token and not Token.Scope(token.scope).role.includes(need):
-        return f"This token may only {token.get_scope_display().lower()}. Make another one."
+        return f"This token may only {token.get_scope_display().lower()}. Create a token with more rights."
     visibility.enter(sight(user, need))
     return ""
 

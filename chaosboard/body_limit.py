@@ -63,15 +63,16 @@ class Refusal:
 def _why_refused(path: str, length: str, chunked: bool) -> tuple[int, str] | None:
     """The status and the message for a body that is not read; None for one that is."""
     if chunked:
-        return 411, "Say how long the request is: send Content-Length, not chunks."
+        return 411, "Chunked requests are not supported. Send a Content-Length header."
     if length and not (length.isascii() and length.isdecimal() and len(length) < 20):
         return 400, "Content-Length is not a number."
     larger = (most for pattern, most in settings.CHAOSBOARD_LARGE.items() if fnmatchcase(path, pattern))
     size, limit = int(length or 0), next(larger, settings.DATA_UPLOAD_MAX_MEMORY_SIZE)
     if size > limit:
         return 413, (
-            f"That is too large: {size / 1e6:.1f} MB were sent, and chaosboard takes"
-            f" {limit / 1e6:.0f} MB at most. Nothing was stored."
+            "The request is too large: "
+            f"it has {size / 1000000.0:.1f} MB, and the limit is {limit / 1000000.0:.0f} MB. "
+            "Nothing was stored."
         )
     if (
         _is_large(length)

@@ -31,7 +31,7 @@ def plug_ins_load(**_kwargs: Any) -> list[CheckMessage]:
 def state_is_writable(**_kwargs: Any) -> list[CheckMessage]:
     if os.access(settings.CHAOSBOARD_STATE, os.W_OK):
         return []
-    hint = "Change its owner, or set CHAOSBOARD_STATE to a directory of yours."
+    hint = "Change its owner, or set CHAOSBOARD_STATE to a directory that you own."
     return [Error(f"{settings.CHAOSBOARD_STATE} cannot be written.", hint=hint, id="chaosboard.E002")]
 
 
@@ -88,4 +88,4 @@ def syslog_is_an_address(**_kwargs: Any) -> list[CheckMessage]:
     if not address or address.startswith("/") or (host and port.isdecimal()):
         return []
     hint = "Write host:514, or the path of a socket such as /dev/log."
-    return [Error(f"CHAOSBOARD_SYSLOG is no address: {address}.", hint=hint, id="chaosboard.E003")]
+    return [Error(f"CHAOSBOARD_SYSLOG is not a valid address: {address}.", hint=hint, id="chaosboard.E003")]

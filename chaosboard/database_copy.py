@@ -30,7 +30,9 @@ def copy(url: str, copied: Copied) -> None:
     connections.settings[TARGET] = environment.database_at("The argument", url)
     connections.configure_settings(connections.settings)
     if MigrationExecutor(connections[SOURCE]).migration_plan(_newest()):
-        raise Refused("The database is of an earlier version.", f"Run `{MANAGE} migrate` first.")
+        raise Refused(
+            "The database is from an earlier version of chaosboard.", f"Run `{MANAGE} migrate` first."
+        )
     _refuse_rows()
     _create_tables(url)
     try:

@@ -31,7 +31,7 @@ def load(path: Path) -> list[str]:
     try:
         values, problems = read(path.read_bytes(), os.environ)
     except OSError as error:
-        return [f"Can't read {path}: {error.strerror}. Check its owner and mode."]
+        return [f"Can't read {path}: {error.strerror}. Check its owner and permissions."]
     for name, value in values.items():
         os.environb.setdefault(name.encode(), value.encode(errors="surrogateescape"))
     return [f"{path}, {problem}" for problem in problems]
@@ -60,9 +60,9 @@ def _setting(binding: Binding, known: Mapping[str, str]) -> dict[str, str]:
     if not binding.error and (name is None or (value is None and name in known)):
         return {}  # a comment, or a name alone, which takes its value from the environment
     if name is None or value is None or not NAME.fullmatch(name):
-        raise _Unreadable("this is no setting. Write NAME=value, and close all quotes.")
+        raise _Unreadable("this is not a setting. Write NAME=value, and close all quotes.")
     if NO_TEXT.search(value):
-        raise _Unreadable(f"{name} is not text in UTF-8. Save the file as UTF-8.")
+        raise _Unreadable(f"{name} is not valid UTF-8. Save the file as UTF-8.")
     if OTHER_QUOTES.fullmatch(value) and not SECRET.search(name):
         raise _Unreadable(f"{name} has typographic quotes. Use straight ones.")
     written = source.partition("=")[2].lstrip()
@@ -74,7 +74,7 @@ def _setting(binding: Binding, known: Mapping[str, str]) -> dict[str, str]:
         before != expanded.strip() if SECRET.search(name) else LOGIN.findall(before) != LOGIN.findall(value)
     ):
         raise _Unreadable(
-            f"{name} is ambiguous. Put its whole value in single quotes, and a comment on a line of its own."
+            f"{name} is ambiguous. Put its whole value in single quotes, and move any comment to its own line."
         )
     return {name: expanded}
 

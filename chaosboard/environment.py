@@ -69,7 +69,7 @@ def pairs(name: str, example: str) -> dict[str, str]:
     for item in texts(name):
         key, _, value = (part.strip() for part in item.partition("="))
         if not key or not value:
-            raise Wrong(name, f"has {item}, which is no pair", f"Use pairs such as {example}.")
+            raise Wrong(name, f"has {item}, which is not a pair", f"Use pairs such as {example}.")
         found[key] = value
     return found
 
@@ -84,14 +84,14 @@ def flag(name: str) -> bool:
 def number(name: str, default: int) -> int:
     value = text(name, str(default)).replace("_", "")
     if not value.isdecimal():
-        raise Wrong(name, f"is {value}, which is no whole number", f"Use digits, such as {default}.")
+        raise Wrong(name, f"is {value}, which is not a whole number", f"Use digits, such as {default}.")
     return int(value)
 
 
 def choice(name: str, default: str, known: Sequence[str], example: str = "") -> str:
     value = text(name, default)
     if value not in known:
-        raise Wrong(name, f"is {value}, which is unknown", f"Use one such as {example or default}.")
+        raise Wrong(name, f"is {value}, which is unknown", f"Use a value such as {example or default}.")
     return value
 
 
@@ -116,7 +116,9 @@ def hosts(name: str, default: Sequence[str] = ()) -> list[str]:
     names = texts(name, default)
     for host in names:
         if "/" in host or re.search(r"[^:]:\d+$", host):
-            raise Wrong(name, f"has {host}, which is not only a name", "Remove the scheme, port and path.")
+            raise Wrong(
+                name, f"has {host}, which is not a plain host name", "Remove the scheme, port and path."
+            )
     return names
 
 
@@ -127,7 +129,7 @@ def networks(name: str) -> list[str]:
             ip_network(network)
         except ValueError:
             remedy = "Use addresses such as 127.0.0.1, or networks such as 10.0.0.0/8."
-            raise Wrong(name, f"has {network}, which is no network", remedy) from None
+            raise Wrong(name, f"has {network}, which is not a network", remedy) from None
     return listed
 
 
@@ -148,7 +150,9 @@ def _verified(name: str, url: str) -> str:
     for key in query.keys() & {"ssl_ca_certs", "ssl_certfile", "ssl_keyfile"}:
         query[key] = os.path.abspath(query[key])  # the parts start in another directory
         if not os.access(query[key], os.R_OK):
-            raise Wrong(name, f"has {key}={query[key]}, which can't be read", "Check the path and its mode.")
+            raise Wrong(
+                name, f"has {key}={query[key]}, which can't be read", "Check the path and its permissions."
+            )
     return parts._replace(query=urlencode(query, safe="/", quote_via=quote)).geturl()
 
 
@@ -160,7 +164,7 @@ def mail(name: str) -> dict[str, Any]:
     try:
         config = environ.Env.email_url_config(value)
     except (ImproperlyConfigured, ValueError):
-        raise Wrong(name, "is not an address of a mail server", f"Use one such as {MAIL}.") from None
+        raise Wrong(name, "is not an address of a mail server", f"Use a value such as {MAIL}.") from None
     return {**config, "EMAIL_PORT": config["EMAIL_PORT"] or MAIL_PORTS.get(scheme)}
 
 
@@ -230,8 +234,8 @@ def _split(name: str, url: str, schemes: Sequence[str], example: str, *, local: 
         servers = [urlsplit(f"//{server}") for server in parts.netloc.rpartition("@")[2].split(",")]
         complete = all(server.hostname and server.port != 0 for server in servers)
     except ValueError:  # of the port; also where a password has a slash in it
-        remedy = f"Use one such as {example}. In a password, write / # ? @ as %2F %23 %3F %40."
+        remedy = f"Use an address such as {example}. In a password, write / # ? @ as %2F %23 %3F %40."
         raise Wrong(name, "has no valid port", remedy) from None
     if parts.scheme not in schemes or not (complete or local):
-        raise Wrong(name, "is not a valid address", f"Use one such as {example}.")
+        raise Wrong(name, "is not a valid address", f"Use a value such as {example}.")
     return parts

@@ -64,7 +64,7 @@ def _services() -> Iterator[GaugeMetricFamily]:
     yield _gauge("service_nodes", "Nodes of the service by their state.", [*labels, "state"], nodes)
     ongoing = Incident.objects.filter(ended_at=None).select_related("target__environment")
     incidents = {(i.target.name, i.target.environment.name, "yes" if i.hurt else "no"): 1.0 for i in ongoing}
-    text = "Open incidents; experiment: whether a run has an active fault there."
+    text = "Open incidents. The label experiment says whether a run has an active fault on the service."
     yield _gauge("service_incident", text, [*labels, "experiment"], incidents)
     ends: dict[tuple[str, ...], float] = {}
     for row in certificates.known():
@@ -82,12 +82,15 @@ def _state(node: Node) -> str:
 def _runs() -> Iterator[GaugeMetricFamily]:
     unfinished = Run.objects.filter(state__in=Run.ACTIVE)
     yield _gauge(
-        "runs", "Runs that are not over.", ["state"], _counts(unfinished, "state", ("queued", "running"))
+        "runs",
+        "Runs that have not ended yet.",
+        ["state"],
+        _counts(unfinished, "state", ("queued", "running")),
     )
     verdicts = _counts(Figures.objects.all(), "verdict", ("held", "violated", "unknown"))
     yield _gauge("finished_runs", "Stored runs by their verdict.", ["verdict"], verdicts)
     faults = Injection.objects.filter(state__in=Injection.UNFINISHED)
-    text = "Faults that are not rolled back, by their state; stuck: the rollback failed."
+    text = "Faults that are not rolled back, by state. The state stuck means that the rollback failed."
     yield _gauge("faults", text, ["state"], _counts(faults, "state", Injection.UNFINISHED))
 
 

@@ -40,7 +40,7 @@ class NulCharacters:
     def __call__(self, request: HttpRequest) -> HttpResponse:
         given = [request.GET] if request.path.startswith(API) else [request.GET, request.POST]
         if "\0" in request.path or any("\0" in text for texts in given for text in _texts(texts)):
-            return refuse(request, 400, "The request has a NUL character, which no text has.")
+            return refuse(request, 400, "The request contains a NUL character, which is not allowed.")
         return self.get_response(request)
 
 

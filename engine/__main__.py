@@ -96,7 +96,7 @@ def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:
         print("No plan is shown, because the nodes can't be listed yet.")
         status = 0
     for label in extras.missed_since(began).values():
-        print(f"The run installs {label}. The checks that need it were left out.")
+        print(f"The run will install {label}. Checks that need it were skipped in this plan.")
     return status
 
 
@@ -339,7 +339,7 @@ def import_(arguments: Any) -> int:
     imported = exchange.read(run_command.text_of(arguments.file), environment=os.environ)
     if imported is None:
         raise BadInput(
-            [Problem(str(arguments.file), "No experiment of Chaos Toolkit, Chaos Mesh or Litmus.")]
+            [Problem(str(arguments.file), "This is not a Chaos Toolkit, Chaos Mesh or Litmus experiment.")]
         )
     print(imported.to_yaml(), end="")
     return 0
@@ -462,7 +462,7 @@ def _list_plugins() -> int:
     logging.getLogger("engine.plugins").disabled = True  # the list names the skipped ones
     lines = [f"{entry.family:<11}{entry.name:<20} {entry.package}" for entry in plugins.loaded()]
     skipped = plugins.skipped()
-    print("\n".join([*lines, *map(str, skipped)]) or "No plug-ins of other packages are installed.")
+    print("\n".join([*lines, *map(str, skipped)]) or "No third-party plug-ins are installed.")
     return 1 if skipped else 0
 
 
@@ -508,7 +508,9 @@ def _close_links(
         link_proxy.call(folder, {"do": "close", "listen": listen})
     print(f"{words.count(len(chosen), 'link')} closed.")
     if chosen and state.board_runs(folder):
-        print("chaosboard reopens the links of its services. Delete the service to close one permanently.")
+        print(
+            "chaosboard reopens the links of its services. Delete the service to close its links permanently."
+        )
     return 0
 
 

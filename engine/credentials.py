@@ -53,20 +53,26 @@ def reveal(stored: str) -> str:
     if stored.startswith(FROM_ENVIRONMENT):
         name = stored.removeprefix(FROM_ENVIRONMENT)
         if name in state.SECRETS:
-            raise Refused(f"{name} is chaosboard's own, and is sent to no service.", "Use another variable.")
+            raise Refused(
+                f"{name} is one of chaosboard's own secrets, so it can't be sent to a service.",
+                "Use another variable.",
+            )
         if name not in os.environ:
             raise Refused(f"The environment variable {name}, which holds a password, is not set.", "Set it.")
         return os.environ[name]
     if stored.startswith(FROM_FILE):
         path = Path(stored.removeprefix(FROM_FILE))
         if "\0" in stored:
-            raise Refused("The path of a password has an invalid character.", "Enter it again.")
+            raise Refused("The path of a password file has an invalid character.", "Enter it again.")
         if _is_own(path):
-            raise Refused(f"{path} is chaosboard's own, and is sent to no service.", "Use another file.")
+            raise Refused(
+                f"{path} is one of chaosboard's own secrets, so it can't be sent to a service.",
+                "Use another file.",
+            )
         try:
             return path.read_text(encoding="utf-8-sig").rstrip("\r\n")
         except (OSError, UnicodeDecodeError) as error:
-            why = error.strerror if isinstance(error, OSError) else "it is not a text"
+            why = error.strerror if isinstance(error, OSError) else "it is not text"
             raise Refused(f"The password in {path} can't be read: {why}.", "Check the file.") from None
     if stored.startswith(SEALED):
         return _unseal(stored)
@@ -89,8 +95,8 @@ def _unseal(stored: str) -> str:
         return str(_cipher(_key()).decrypt(sealed, None), "utf-8")
     except (InvalidTag, ValueError):
         raise Refused(
-            "A stored password was sealed with another key.",
-            f"Enter the password again, or set {KEY} as it was.",
+            "A stored password was encrypted with a different key.",
+            f"Enter the password again, or restore the previous value of {KEY}.",
         ) from None
 
 

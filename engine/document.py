@@ -19,9 +19,9 @@ _SECRET_KEYS = ("password", "passphrase", "token", "statistics_login", "manager_
 _TEXT = "tag:yaml.org,2002:str"
 _NOT_TEXTS = tuple(f"tag:yaml.org,2002:{name}" for name in ("int", "float", "bool"))
 _CAUSES = {
-    r"^ *\t": "a tab indents the line. Indent with spaces.",
+    r"^ *\t": "the line is indented with a tab. Indent with spaces.",
     r"^ *```": "it has a Markdown fence. Delete the lines that begin with ```.",
-    r"(^ *|[:-])\xa0": "a no-break space stands here or a line above. Type a plain space instead.",
+    r"(^ *|[:-])\xa0": "this line or the one above has a no-break space. Type a plain space instead.",
 }
 
 
@@ -68,7 +68,7 @@ def load(text: str) -> tuple[Any, Lines]:
         problem = str(error.problem)
         if "for the tag" in problem or "undefined alias" in problem:
             # The parser's words would repeat a password such as !abc.
-            problem = "unknown tag or alias. Put a text that begins with ! or * in quotes."
+            problem = "unknown tag or alias. Put a value that begins with ! or * in quotes."
         elif mark and (cause := _unseen_cause(text, mark.line)):
             problem = cause
         raise _refusal(f"this is not YAML: {problem}", mark.line + 1 if mark else None) from None
@@ -142,7 +142,9 @@ def check_size(data: Any) -> None:
         if len(waiting) > MAX_PARTS:
             raise _refusal(f"the document has more than {MAX_PARTS:,} parts")
     if characters > MAX_CHARACTERS:
-        raise _refusal(f"the document has more than {MAX_CHARACTERS:,} characters, aliases filled in")
+        raise _refusal(
+            f"the document has more than {MAX_CHARACTERS:,} characters after its aliases are expanded"
+        )
 
 
 def _measure(text: str, most: int = MAX_PARTS) -> None:
@@ -159,12 +161,12 @@ def _measure(text: str, most: int = MAX_PARTS) -> None:
             anchor, parts, depth = around.pop()
         elif isinstance(event, yaml.AliasEvent):
             if any(anchor == name for name, _, _ in around):
-                raise _refusal(f"*{anchor} stands within what it stands for", line)
+                raise _refusal(f"the alias *{anchor} refers to itself", line)
             parts, depth = sizes.get(str(anchor), (1, 0))
         elif isinstance(event, yaml.ScalarEvent):
             parts, depth = 1, 0
             if "\0" in event.value:
-                raise _refusal("a text has a NUL character, which no text has", line)
+                raise _refusal("a value contains a NUL character, which is not allowed", line)
         else:
             continue
         if len(around) + depth > MAX_DEPTH:
@@ -175,7 +177,9 @@ def _measure(text: str, most: int = MAX_PARTS) -> None:
             name, before, deepest = around[-1]
             around[-1] = name, before + parts, max(deepest, depth + 1)
             if before + parts > most:
-                raise _refusal(f"the document has more than {most:,} parts, aliases filled in", line)
+                raise _refusal(
+                    f"the document has more than {most:,} parts after its aliases are expanded", line
+                )
 
 
 def _check_types(data: Any) -> None:
@@ -192,9 +196,9 @@ def _check_types(data: Any) -> None:
                 inner += value
             elif isinstance(value, str):
                 if "\0" in value:
-                    raise _refusal("a text has a NUL character, which no text has")
+                    raise _refusal("a value contains a NUL character, which is not allowed")
             elif value is not None and not (isinstance(value, int | float) and abs(value) < 2**63):
-                raise _refusal(f"{value!r} is neither a text nor a number")
+                raise _refusal(f"{value!r} is neither a string nor a number")
         waiting = inner
 
 
@@ -213,15 +217,13 @@ def _walk(node: yaml.Node, path: str, lines: Lines) -> None:
         for key, value in node.value:
             if not isinstance(key, yaml.ScalarNode):
                 raise _refusal(
-                    "a key must be a text. Put a text that begins with { or [ in quotes.", lines[path]
+                    "a key must be a string. Put a value that begins with { or [ in quotes.", lines[path]
                 )
             _walk(key, path, lines)
             place = f"{path}.{key.value[:_MAX_PATH]}"[:_MAX_PATH] if path else key.value[:_MAX_PATH]
             lines[place] = key.start_mark.line + 1
             if key.value in seen:
-                raise BadInput(
-                    [Problem(place, "is written twice; the second would win silently", lines[place])]
-                )
+                raise BadInput([Problem(place, "is written twice; remove one of them", lines[place])])
             seen.add(key.value)
             if key.value in _SECRET_KEYS and value.tag in _NOT_TEXTS:
                 value.tag = _TEXT  # as a number, the password 012345 would become 5349

@@ -34,7 +34,7 @@ class Missing(Refused):
         self.is_installable = why in ("", _venv.IN_PROGRESS)
         remedy = _venv.FULL_IMAGE if _venv.is_small_image() else f"Run `{install_command(name)}`."
         if self.is_installable:
-            remedy = "" if why else "The next run installs it, and so does Test connection."
+            remedy = "" if why else "To install it, select Test connection or start a run."
         super().__init__(
             f"The {EXTRAS[name].label} client is not installed (extra `{name}`). {why}".strip(), remedy
         )

@@ -248,5 +248,5 @@ def _warn(old: str, new: str = "") -> None:
     level, frame = 2, sys._getframe(1)
     while frame.f_back and frame.f_globals is globals():
         level, frame = level + 1, frame.f_back
-    advice = f"Use {new}." if new else "It has no successor."
+    advice = f"Use {new}." if new else "It has no replacement."
     warnings.warn(f"{old} is deprecated. {advice}", DeprecationWarning, stacklevel=level)

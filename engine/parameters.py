@@ -116,7 +116,7 @@ class Parameter:
         if self.kind == "mapping":
             return self._mapping(value)
         if isinstance(value, list | dict):
-            raise ValueError(f"must be a text, not {shape(value)}")
+            raise ValueError(f"must be a string, not {shape(value)}")
         return credentials.seal(str(value)) if self.secret else str(value)
 
     def _yes_no(self, value: object) -> bool:

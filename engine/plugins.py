@@ -130,7 +130,7 @@ class Family(Generic[T]):
             if not NAME.fullmatch(entry.name) or len(entry.name) > MAX_NAME:
                 raise Unfit(f"a name has at most {MAX_NAME} lowercase letters, digits and hyphens")
             if entry.name in self._built_in():
-                raise Unfit("chaosboard has its own of that name")
+                raise Unfit("chaosboard has a built-in plug-in with that name")
             if others := [rival.package for rival in rivals if rival != entry]:
                 raise Unfit(f"{others[0]} has one of the same name")
             self._loaded[entry.name] = entry, self._accept(entry.name, entry.load())

@@ -55,7 +55,7 @@ class Registry(Generic[T]):
         """The class that an entry point names, if every page and command can use it. Raises Unfit."""
         cls = self._class_in(found) if isinstance(found, ModuleType) else found
         if not (isinstance(cls, type) and issubclass(cls, self.base)):
-            raise plugins.Unfit(f"it is no subclass of {self.package}.{self.base.__name__}")
+            raise plugins.Unfit(f"it is not a subclass of {self.package}.{self.base.__name__}")
         missing = {*getattr(cls, "__abstractmethods__", ())}
         missing |= {key for key in inspect.get_annotations(self.base) if not _has(cls, key)}
         if any(isinstance(value, dataclasses.Field) for value in vars(cls).values()):

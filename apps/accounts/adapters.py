@@ -62,7 +62,7 @@ class AccountAdapter(DefaultAccountAdapter):
 
 class TwoFactorAdapter(DefaultMFAAdapter):
     error_messages = DefaultMFAAdapter.error_messages | {
-        "cannot_delete_authenticator": "Your account needs a second factor. Add another one before you remove this."
+        "cannot_delete_authenticator": "Your account needs a second factor. Add another one before you remove this one."
     }
 
     def generate_authenticator_name(self, user: Any, type: Authenticator.Type) -> str:

@@ -17,11 +17,11 @@ class HardToGuess:
         names = [user.get_username()] if user else []
         guessed = zxcvbn(password[:MOST_READ], user_inputs=["chaosboard", *names])
         if guessed["score"] < LEAST_SCORE:
-            why = guessed["feedback"]["warning"] or "Use more words, or a longer one."
+            why = guessed["feedback"]["warning"] or "Use a longer password, or more words."
             raise ValidationError(f"This password is easy to guess. {why}", code="easy_to_guess")
 
     def get_help_text(self) -> str:
-        return "It must be hard to guess, as three or four unrelated words are."
+        return "The password must be hard to guess. Three or four unrelated words work well."
 
 
 class EndsTokens:

@@ -102,7 +102,7 @@ def deactivate(request: HttpRequest, pk: int) -> HttpResponse:
     user = get_object_or_404(User, pk=pk)
     try:
         people.deactivate(user)
-        messages.success(request, f"{user} deactivated. All sessions and API tokens have ended.")
+        messages.success(request, f"{user} deactivated. All sessions and API tokens are revoked.")
     except Refused as error:
         messages.error(request, str(error))
     return redirect("people")

@@ -105,7 +105,7 @@ def sight(user: Any, need: Role = Role.VIEWER) -> Sight:
     """What `user` sees, and reaches in a request that needs a role."""
     if user.is_superuser:
         return Sight()
-    why = f"This needs the role {need.label} in its team and environment. An administrator can change yours."
+    why = f"You need the role {need.label} in this team and environment. Ask an administrator to change your role."
     roles = roles_of(user)
     return Sight(roles.places(Role.VIEWER), roles.places(need), roles.places(Role.OWNER), why)
 

@@ -80,7 +80,7 @@ def make_token(user: object, name: str, scope: str = "", days: str = "") -> tupl
     """The stored token and its secret, which cannot be read again. Raises BadInput."""
     name, problems = name.strip(), []
     if not name or len(name) > 100:
-        problems.append(Problem("name", "say in up to 100 characters who will use it, as in: CI"))
+        problems.append(Problem("name", "enter a name of up to 100 characters, for example CI"))
     if Token.objects.filter(user=user).count() >= MAX_TOKENS:
         problems.append(Problem("name", f"you have {MAX_TOKENS} tokens; revoke one that is not used"))
     if scope and scope not in Token.Scope.values:

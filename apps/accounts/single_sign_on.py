@@ -34,7 +34,7 @@ ANY_TENANT = re.compile(r"https://login\.microsoftonline\.\w+/(common|organizati
 NO_ENTRA_ADDRESS = "Entra ID sent no verified e-mail address. Ask an administrator to add the optional claims email and xms_edov."
 TOO_MANY_GROUPS = (
     "You are in more groups than the provider can send. "
-    "Ask an administrator to send only those assigned to this application."
+    "Ask an administrator to send only the groups assigned to this application."
 )
 
 
@@ -43,7 +43,7 @@ def problems() -> Iterator[str]:
     if not settings.OIDC_ISSUER:
         return
     if not settings.OIDC_ISSUER.startswith(("https://", *LOCAL)):
-        yield f"OIDC_ISSUER must start with https://, unlike {settings.OIDC_ISSUER}."
+        yield f"OIDC_ISSUER must start with https://, but it is {settings.OIDC_ISSUER}."
     if ANY_TENANT.match(settings.OIDC_ISSUER):
         yield "OIDC_ISSUER must name your tenant, as in https://login.microsoftonline.com/TENANT_ID/v2.0."
     for name in ("OIDC_CLIENT_ID", "OIDC_CLIENT_SECRET"):

@@ -69,7 +69,7 @@ def roles(request: HttpRequest, pk: int) -> HttpResponse:
             if role in dict(ROLES) and (environment or not where):
                 teams.set_role(person, Role(role), team, environment)
                 return redirect("roles", pk)
-            problem = "Choose a role and an environment of the list."
+            problem = "Choose a role and an environment from the list."
         except BadInput as error:
             problem = error.problems[0].message
     context: dict[str, Any] = {

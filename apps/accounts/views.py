@@ -55,7 +55,7 @@ class ChangePassword(PasswordChangeView):
     success_url = reverse_lazy("account")
 
     def form_valid(self, form: Any) -> HttpResponse:
-        messages.success(self.request, "Password changed. Other sessions and all API tokens have ended.")
+        messages.success(self.request, "Password changed. Other sessions and all API tokens are revoked.")
         return super().form_valid(form)
 
 

@@ -7,8 +7,8 @@ from engine.assessment import kinds, rules
 from engine.assessment.plan_parts import CALLS
 from engine.json_object import Json
 
-WITHHELD = "Only the team of the service sees its logs and code."
-UNTRIED = "Some calls were not tested. Only the teams of both services see which."
+WITHHELD = "Only the team that owns the service can see its logs and code."
+UNTRIED = "Some calls were not tested. To see them, you need access to both services."
 LISTS = ("findings", "unconfirmed", "fixed", "still_open")  # the keys of a report that hold findings
 OF_ALERTS = (kinds.WRONG_ALERT, kinds.SILENT_OUTAGE)
 

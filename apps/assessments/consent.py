@@ -51,7 +51,7 @@ def refuse_without_role(assessment: Assessment) -> None:
     """Raises Refused unless the present request may start runs on each service that the plan has a fault for."""
     if not _has_role(assessment):
         raise Refused(
-            "The plan has faults on a service for which you lack the role Operator.",
+            "The plan injects faults into a service for which you don't have the role Operator.",
             "Ask an administrator, or start a new assessment.",
         )
 
@@ -66,7 +66,7 @@ def refuse_after_lost_role(assessment: Assessment) -> None:
                 return
     raise Refused(
         f"{assessment.operator} no longer has the role Operator for all services of the plan.",
-        "Have an operator resume it.",
+        "Ask an operator to resume the assessment.",
     )
 
 

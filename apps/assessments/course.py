@@ -158,7 +158,7 @@ def _waits_for_other_run(assessment: Assessment) -> bool:
     keys = [service["key"] for service in assessment.involved]
     other = Run.objects.hitting(keys).filter(state__in=Run.ACTIVE).values_list("pk", flat=True).last()
     if other and assessment.state == State.RUNNING:
-        _set(assessment, State.RUNNING, f"Waits for the end of run {other}.")
+        _set(assessment, State.RUNNING, f"Waiting for run {other} to end.")
     return other is not None
 
 
@@ -192,7 +192,7 @@ def _start(assessment: Assessment, step: Step) -> None:
         try:
             experiment = experiments.of_step(assessment, step, assessment.by)
         except BadInput as error:  # as after a change of the guard rails
-            raise Refused(f"The plan no longer fits. {error.problems[0].message}", ANEW) from None
+            raise Refused(f"The plan is out of date. {error.problems[0].message}", ANEW) from None
         refuse_other_environment(experiment.target, assessment.target)
         run = request_run(experiment, by=assessment.by, trigger=assessment.trigger_of_runs, assessed=True)
     Attempt.objects.create(assessment=assessment, run=run, step=step.key)

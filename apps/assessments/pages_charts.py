@@ -77,7 +77,7 @@ def _title(chart: Chart, finding: Finding, result: Result) -> str:
         return chart.name
     counted = (own for calls in result.calls if calls.to == finding.dependency for own in calls.journeys)
     callers = {own.journey for own in counted if own.calls or own.usual or own.calls is own.usual is None}
-    return "Calls for each request" + (f", mean of {len(callers)} journeys" if len(callers) > 1 else "")
+    return "Calls per request" + (f", mean of {len(callers)} journeys" if len(callers) > 1 else "")
 
 
 def _window(finding: Finding, result: Result) -> tuple[list[Fault], float, float]:

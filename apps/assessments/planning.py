@@ -130,7 +130,8 @@ class _Scope:
             self._allow_on(row, document)
         if len({row.site for row in rows if row.site and row.local}) > 1:
             raise Refused(
-                f"Different hosts control {join([row.name for row in rows])}.", "Use a remote driver."
+                f"{join([row.name for row in rows])} are controlled from different chaosboard hosts.",
+                "Use a remote driver.",
             )
 
     def _allow_on(self, row: Target, document: Json) -> None:

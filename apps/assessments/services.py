@@ -154,7 +154,8 @@ def _save_as_only_one(assessment: Assessment) -> None:
     except IntegrityError:  # another request was faster
         pass
     raise Refused(
-        f"Assessment {others[0].pk} of {assessment.target} is not over.", "Wait for its end, or stop it."
+        f"Assessment {others[0].pk} of {assessment.target} is still active.",
+        "Wait for it to end, or stop it.",
     )
 
 
@@ -201,7 +202,7 @@ def follow_approval(approval: Approval) -> None:
                 course.end(assessment, State.STOPPED, f"Refused by {approval.decided_by}.")
         return
     if assessment is None:
-        raise Refused("The assessment no longer waits for this approval.")
+        raise Refused("The assessment is no longer waiting for this approval.")
     consent.refuse_without_role(assessment)
     _refuse_now(assessment.target)
     with veiled.errors(assessment), everything():
@@ -240,7 +241,7 @@ def run_remaining(assessment: Assessment, by: By, confirmation: str = "") -> Non
     with veiled.errors(assessment), everything():
         stored = course.locked(assessment.pk)
         if stored.state != State.DONE:
-            raise Refused(f"Assessment {stored.pk} is not done.", "Wait for its end, or resume it.")
+            raise Refused(f"Assessment {stored.pk} is not done.", "Wait for it to end, or resume it.")
         if not remaining_steps(stored):
             raise Refused(f"Assessment {stored.pk} has no remaining steps.", course.ANEW)
         course.extend(stored)
@@ -252,7 +253,7 @@ def run_remaining(assessment: Assessment, by: By, confirmation: str = "") -> Non
 def restart(assessment: Assessment, by: By) -> None:
     """Restarts the services that a waiting assessment names, by a run of their own. Raises Refused."""
     if assessment.state != State.WAITING:
-        raise Refused(f"Assessment {assessment.pk} does not wait for a restart.")
+        raise Refused(f"Assessment {assessment.pk} is not waiting for a restart.")
     if not restartable(assessment):
         raise Refused(
             "chaosboard can't restart a service for this assessment.", "Restart it yourself, then resume."

@@ -43,7 +43,7 @@ from engine.target import Target as EngineTarget
 
 MAX_REQUESTS = 2000  # of a recording
 HEARTBEAT = 5.0  # seconds
-NO_WORKER = "No worker took the job. Check Board status, and try again."
+NO_WORKER = "No worker picked up the job. Check Board status, and try again."
 WORKER_LOST = "The worker stopped responding. Some requests may have been sent. Check Board status."
 State = Setup.State
 
@@ -62,7 +62,9 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     if problems := rights.problems(privileges(plain.service.connection, "url"), by):
         raise BadInput(problems)
     if target and target.local and target.site not in sites.here():
-        raise Refused(f"{target.name} runs on another host of chaosboard.", "Use Add journey on its page.")
+        raise Refused(
+            f"{target.name} is controlled from a different chaosboard host.", "Use Add journey on its page."
+        )
     service = target.to_engine() if target else found.service
     paste = _read(source, service) if source else None
     notes = list(map(": ".join, cluster.problems.items()))
@@ -74,7 +76,7 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
         page = front_page.find(service, may_look_around=True, trusts_path=paste is None)
         target = calls.save_found(replace(found, service=page.service).document(), by, force=True)
     if (earlier := latest(target, by)) and earlier.is_busy:
-        raise Refused(f"A recording of {target.name} is being played.", "Wait until that ends.")
+        raise Refused(f"A recording of {target.name} is being replayed.", "Wait until that ends.")
     Setup.objects.filter(target=target, requested_by=by.username).delete()
     setup = Setup(
         target=target,
@@ -115,7 +117,7 @@ def _save_workloads(
             dict(found.service.selector.get("kubernetes", {})),
         )
         if "image" in pods and (why := rights.problems([Privilege("", "program", pods.pop("image"))], by)):
-            notes.append(f"{found.service.name} gets no faults inside its pods: {why[0].message}.")
+            notes.append(f"Can't inject faults inside the pods of {found.service.name}: {why[0].message}.")
             document["selector"] = {"kubernetes": pods}
         return calls.save_found(document, by, force=True)
 
@@ -125,7 +127,7 @@ def _save_workloads(
                 save(offer.discovered)
         except EngineError as error:
             refused.add(offer.name)
-            notes.append(f"{offer.name} is not added: {error}")
+            notes.append(f"{offer.name} was not added: {error}")
     return save(served)
 
 
@@ -151,7 +153,14 @@ def _read(source: bytes, service: EngineTarget) -> Paste:
     except BadInput as error:
         raise BadInput(Problem("recording", str(problem)) for problem in error.problems) from None
     if len(paste.calls) > MAX_REQUESTS:
-        raise BadInput([Problem("recording", f"It has more than {MAX_REQUESTS:,} requests. Record fewer.")])
+        raise BadInput(
+            [
+                Problem(
+                    "recording",
+                    f"The recording has more than {MAX_REQUESTS:,} requests. Record a shorter visit.",
+                )
+            ]
+        )
     return paste
 
 
@@ -205,7 +214,7 @@ def perform(pk: int) -> None:
             seeing(sight(by, Role.OWNER) if by else Sight()),
         ):
             if not (by and (target := complete().filter(pk=setup.target_id).first())):
-                raise Refused("You may no longer change this service.")
+                raise Refused("You no longer have permission to change this service.")
             if setup.journey and not setup.recording:
                 held.update(progress="Looking for the stored data")
                 result = _search_again(setup.journey, target, by)
@@ -277,7 +286,7 @@ def _search_again(journey: Journey, target: Target, by: User) -> dict[str, objec
 def _chosen(setup: Setup, service: EngineTarget) -> Paste:
     paste = _read(zlib.decompress(base64.b64decode(credentials.reveal(setup.recording))), service)
     if list(map(survey.line_of, paste.calls)) != [request["line"] for request in setup.requests]:
-        raise Refused("The services have changed meanwhile.", "Start from the address again.")
+        raise Refused("The services have changed in the meantime.", "Enter the address again to start over.")
     return replace(paste, calls=list(compress(paste.calls, (one["chosen"] for one in setup.requests))))
 
 

@@ -161,7 +161,7 @@ def _unchecked_journeys() -> list[Item]:
     return [
         {
             "text": f"{row.target.name}: journey {row.name} is not checked: {row.error}",
-            "note": "Login refused · next try" if row.next_login_at else "No pass was sent",
+            "note": "Login refused · next try" if row.next_login_at else "The journey was not sent",
             "at": row.next_login_at.isoformat() if row.next_login_at else "",
             "url": row.get_absolute_url(),
             "tone": "warn",

@@ -72,7 +72,7 @@ def read() -> State:
 
 
 def _processes() -> tuple[list[Process], Part]:
-    remedy = "Start Redis. Until then no run starts; active faults still roll back."
+    remedy = "Start Redis. Runs can't start without it, but active faults still roll back."
     if not settings.REDIS_URL:
         return [], Part("Redis", BAD, "Redis is not running", remedy)
     try:
@@ -91,7 +91,7 @@ def _database() -> Part:
 
 
 def _disk() -> Part:
-    remedy = "Delete old runs, or set a data retention."
+    remedy = "Delete old runs, or set a limit under Data retention."
     if full := reserves.state_full(settings.CHAOSBOARD_STATE):
         return Part("Disk", BAD, full.rstrip("."), remedy)
     free = shutil.disk_usage(settings.CHAOSBOARD_STATE).free
@@ -183,7 +183,7 @@ def _hosts(alive: list[Process]) -> Iterator[Part]:
         remedy = "Set the same SECRET_KEY and CHAOSBOARD_SEAL_KEY on all hosts."
         yield Part("Hosts", BAD, f"Different keys on {names}", remedy)
     elif len({process.site for process in first}) < len(first):
-        remedy = "Start each further host with an empty state directory."
+        remedy = "Start each additional host with an empty state directory."
         yield Part("Hosts", BAD, f"Copies of one state directory on {names}", remedy)
     elif missing:
         yield Part("Hosts", WARN, f"Not running: {text.join(missing)}", "Start both workers on each host.")
@@ -197,7 +197,7 @@ def _queue() -> Part:
     waiting = Run.objects.filter(has_free_services(), state=Run.State.QUEUED)
     oldest = waiting.aggregate(oldest=Min("created_at"))["oldest"]
     if oldest is None:
-        return Part("Queue", OK, "No run waits for a worker")
+        return Part("Queue", OK, "No run is waiting for a worker")
     waited = now - oldest
     words = f"{text.count(waiting.count(), 'run')} waiting for a worker, the oldest for {_whole(waited)}"
     late = waited > MAX_WAIT

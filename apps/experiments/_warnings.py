@@ -42,7 +42,7 @@ def _lax_limits(experiment: Experiment) -> Iterator[str]:
             f"{short_time(min(times))}. Lower it, or {REMEDY}."
         )
     elif not times and not experiment.workload and not any(map(_expects_outage, expects)):
-        yield f"An outage during the fault can't fail this experiment. Set a recovery time, or {REMEDY}."
+        yield f"This experiment would pass even with an outage during the fault. Set a recovery limit, or {REMEDY}."
 
 
 def _limits_outage(expect: Expect) -> bool:

@@ -33,10 +33,10 @@ def _condition(line: str, probe: str) -> AbortDocument:
     match = _LINE.match(line)
     tests = [_TEST.match(test) for test in re.split(r"\s+and\s+", match["tests"])] if match else [None]
     if match is None or not all(tests):
-        raise ValueError(f"{line!r} is not a condition; write one a line, as in {EXAMPLE}")
+        raise ValueError(f"{line!r} is not a condition; write one per line, for example {EXAMPLE}")
     name, tolerance = (match["probe"] or probe).strip(), {test[1]: test[2] for test in tests if test}
     if len(tolerance) < len(tests):
-        raise ValueError(f"{line!r} has two limits for one measure. Keep one of them.")
+        raise ValueError(f"{line!r} has two limits for the same metric. Keep one of them.")
     result: AbortDocument = (
         {"journey": name.removeprefix(JOURNEY).strip(), "tolerance": tolerance}
         if match["probe"] and name.startswith(JOURNEY)

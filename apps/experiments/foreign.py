@@ -33,7 +33,7 @@ def to_own(source: str | Mapping[str, Any]) -> str | Mapping[str, Any]:
     if imported is None:
         return source
     if not imported.document["target"]:
-        why = f"No service fits this {imported.tool} experiment. Add the service first."
+        why = f"No service matches this {imported.tool} experiment. Add the service first."
         raise BadInput([Problem("target", why)])
     return imported.to_yaml()
 
@@ -78,7 +78,7 @@ class ImportForm(forms.Form):
             raise forms.ValidationError([str(problem) for problem in error.problems]) from None
         if imported and not imported.document["target"]:
             self.data = {**self.data.dict(), "text": cleaned["text"]}
-            self.add_error("target", "No service fits the file. Select one.")
+            self.add_error("target", "No service matches the file. Select a service.")
         return cleaned
 
 

@@ -47,20 +47,40 @@ REDRAW = {
 }
 TEXTS = {  # name: label, help, placeholder
     "every": ("check interval", "Time between two checks of a node.", "100ms"),
-    "timeout": ("check timeout", "Leave empty for the timeout of the service, or 1s.", "1s"),
-    "availability": ("min availability", "Share of successful checks, outside faults.", ">= 99%"),
-    "p99": ("max p99", "Latency outside faults. Leave empty for no limit.", "<= 200ms"),
+    "timeout": ("check timeout", "Leave empty to use the service's timeout (1s if it has none).", "1s"),
+    "availability": (
+        "min availability",
+        "Share of checks that must succeed while no fault is active.",
+        ">= 99%",
+    ),
+    "p99": (
+        "max p99",
+        "Highest latency allowed while no fault is active. Leave empty for no limit.",
+        "<= 200ms",
+    ),
     "baseline": ("baseline", "How long to measure before the first fault.", "10s"),
     "seed": ("random seed", "Runs with the same seed pick the same nodes, links and times.", ""),
     "recovery_timeout": ("recovery timeout", "Longest wait for steady state after the last fault.", "60s"),
-    "recovery_stable": ("recovered after", "Time in steady state that counts as recovered.", "5s"),
-    "expect_users_recover_within": ("users recover within", "From the start of a fault.", "5s"),
-    "expect_users_recover_after_rollback": ("recovery after rollback", "From the end of a fault.", "5s"),
-    "expect_users_p99": ("max p99 for users", "While a fault is active.", "<= 2s"),
-    "expect_recover_within": ("max recovery time", "From the start of a fault.", "30s"),
-    "expect_detect_within": ("max time to detect", "Until the first check fails.", "1s"),
-    "expect_availability": ("availability", "During the whole run.", ">= 95%"),
-    "expect_p99": ("p99 latency", "During the whole run.", "<= 500ms"),
+    "recovery_stable": (
+        "recovered after",
+        "How long the service must stay in steady state to count as recovered.",
+        "5s",
+    ),
+    "expect_users_recover_within": ("users recover within", "Measured from the start of a fault.", "5s"),
+    "expect_users_recover_after_rollback": (
+        "recovery after rollback",
+        "Measured from the end of a fault.",
+        "5s",
+    ),
+    "expect_users_p99": ("max p99 for users", "Measured while a fault is active.", "<= 2s"),
+    "expect_recover_within": ("max recovery time", "Measured from the start of a fault.", "30s"),
+    "expect_detect_within": (
+        "max time to detect",
+        "Time from the start of a fault to the first failed check.",
+        "1s",
+    ),
+    "expect_availability": ("availability", "Measured over the whole run.", ">= 95%"),
+    "expect_p99": ("p99 latency", "Measured over the whole run.", "<= 500ms"),
     "expect_availability_during_faults": LIMIT_TEXTS["availability_during_faults"],
     "expect_p99_during_faults": LIMIT_TEXTS["p99_during_faults"],
     "expect_recover_after_rollback": LIMIT_TEXTS["recover_after_rollback"],
@@ -70,24 +90,36 @@ TEXTS = {  # name: label, help, placeholder
         "Availability of each node during its fault.",
         ">= 90%",
     ),
-    "expect_crashes": ("crashes", "Maximum number. Kills by a fault don't count.", "0"),
-    "expect_new_leader_within": ("new leader within", "From a fault on the leader.", "10s"),
+    "expect_crashes": ("crashes", "Maximum number. Nodes that a fault kills are not counted.", "0"),
+    "expect_new_leader_within": (
+        "new leader within",
+        "Measured from the start of a fault on the leader.",
+        "10s",
+    ),
     "expect_leader_changes": ("leader changes", "Maximum number in the run.", "2"),
-    "expect_catch_up_within": ("replica catch-up time", "From the last rollback.", "10s"),
+    "expect_catch_up_within": ("replica catch-up time", "Measured from the last rollback.", "10s"),
     "expect_calls_per_pass": (
         "calls per request",
         "Maximum calls to the dependency each time a journey is sent.",
         "4",
     ),
-    "expect_call_factor": ("call factor", "How many times the usual number of calls is allowed.", "5"),
-    "expect_gives_up_within": ("gives up within", "Longest wait for one answer of the dependency.", "3s"),
+    "expect_call_factor": (
+        "call factor",
+        "Limit on calls to the dependency, as a multiple of the usual number.",
+        "5",
+    ),
+    "expect_gives_up_within": ("gives up within", "Longest wait for a response from the dependency.", "3s"),
     "expect_alert_within": (
         "alert within",
-        "An alert must be sent in this time from the first fault.",
+        "An alert must be sent within this time after the first fault.",
         "60s",
     ),
     "expect_alert_labels": ("alert labels", "Only alerts with these labels count.", "severity=page"),
-    "expect_alert_for": ("for of the rule", "A shorter fault can't show that an alert is missing.", "30s"),
+    "expect_alert_for": (
+        "alert rule's “for” time",
+        "The fault must last longer than this, or the alert has no time to fire.",
+        "30s",
+    ),
 }
 _USER_FIELDS = tuple(f"expect_{key}" for key in USER_LIMITS)
 _ALERT_FIELDS = tuple(f"expect_{key}" for key in ALERT_LIMITS)
@@ -155,7 +187,7 @@ class EditorForm(forms.Form):
             label="allowed impact",
             choices=[("", "No limit"), *IMPACT_LIMITS.items()],
             required=False,
-            help_text="The worst that users may notice.",
+            help_text="The worst impact on users that still passes.",
         )
         for name, (label, help_text, example) in TEXTS.items():
             self.fields[name] = text_field(label, help_text, example)
@@ -163,7 +195,7 @@ class EditorForm(forms.Form):
             label="no alert may fire",
             choices=[("", "No"), ("yes", "Yes")],
             required=False,
-            help_text="For a fault that should wake no one.",
+            help_text="Use this for a fault that should not page anyone.",
         )
         self.fields["together"] = forms.ChoiceField(
             label="overlapping faults",
@@ -248,7 +280,9 @@ class EditorForm(forms.Form):
             widget=_FaultSelect(reasons, attrs=REDRAW),
             help_text=catalogue.first(FAULTS.get(kind)) if kind in FAULTS else "",
         )
-        self.fields[f"step-{step}-at"] = text_field("at", "Time after the baseline.", "0s")
+        self.fields[f"step-{step}-at"] = text_field(
+            "at", "When the fault starts, counted from the end of the baseline.", "0s"
+        )
         self.fields[f"step-{step}-for"] = text_field("for", "Time until the rollback.", "10s")
         self.fields[f"step-{step}-pulse"] = text_field(
             "pulse", "Switch the fault on and off, for example 2s on, 3s off.", "2s on, 3s off"
@@ -276,7 +310,7 @@ class EditorForm(forms.Form):
                 to = self.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
                     f"{named_fault(kind).wording.verb} its calls to:",
-                    "Required: here, this fault only works on outgoing calls."
+                    "Required, because this fault can only affect the outgoing calls of this service."
                     if self._needs_destination(kind, service)
                     else "Leave empty to affect incoming traffic.",
                 )

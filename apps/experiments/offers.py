@@ -68,7 +68,7 @@ def _tried(offer: Offer, surroundings: Surroundings, *, rehearse: bool) -> Offer
     except EngineError as error:
         return replace(offer, why_not=str(error), good=template.good_for(engine))
     if lacks_data_directory(template.parts, engine):
-        why = f"No open file shows the data directory of {engine.name}."
+        why = f"Can't find the data directory of {engine.name} from its open files."
         return replace(offer, why_not=why, lacks="data directory", good=fit.good)
     definition = Definition.from_dict(fit.document)
     hit, described = surroundings.rows[definition.target], surroundings.services[definition.target]
@@ -170,7 +170,9 @@ def save_template(experiment: Experiment, by: str) -> SavedTemplate:
         raise Refused(f"{experiment.name} has no version.", "Save it first.")
     definition = version.to_engine()
     if definition.fault_services:
-        raise Refused("A template has faults on one service.", "Remove those on other services first.")
+        raise Refused(
+            "A template can only have faults on one service.", "Remove the faults on other services first."
+        )
     document = {key: value for key, value in version.document.items() if key not in LEFT_OUT}
     limits = _of_dependents(version.document)
     document |= {"watch": [{"service": DEPENDENTS, "expect": limits}]} if limits else {}
@@ -181,7 +183,9 @@ def save_template(experiment: Experiment, by: str) -> SavedTemplate:
         .exclude(team=experiment.target.team_id)
         .exists()
     ):
-        raise Refused(f"Another team has a template {experiment.name}.", "Rename the experiment first.")
+        raise Refused(
+            f"Another team already has a template named {experiment.name}.", "Rename the experiment first."
+        )
     row, _ = SavedTemplate.objects.update_or_create(
         name=experiment.name,
         defaults={

@@ -300,7 +300,9 @@ def save_template(request: HttpRequest, pk: int) -> HttpResponse:
     except EngineError as error:
         messages.error(request, str(error))
         return redirect("experiments:detail", pk)
-    messages.success(request, f"Template {saved.name} saved. Services of type {saved.kind} offer it.")
+    messages.success(
+        request, f"Template {saved.name} saved. It is available for services of type {saved.kind}."
+    )
     return redirect(f"{reverse('experiments:templates')}?target={experiment.target_id}")
 
 

@@ -18,19 +18,27 @@ from engine.probes import REGISTRY as PROBES
 
 MAX_OTHERS = 50  # services with a box to tick; the names of others are typed
 STATE_TEXTS = {  # name: label, help, placeholder
-    "availability": ("min availability", "Share of successful checks, outside faults.", ">= 99%"),
-    "p99": ("max p99", "Latency outside faults. Leave empty for no limit.", "<= 200ms"),
+    "availability": (
+        "min availability",
+        "Share of checks that must succeed while no fault is active.",
+        ">= 99%",
+    ),
+    "p99": (
+        "max p99",
+        "Highest latency allowed while no fault is active. Leave empty for no limit.",
+        "<= 200ms",
+    ),
     "every": ("check interval", "Time between two checks of a node.", "100ms"),
-    "timeout": ("check timeout", "Leave empty for the timeout of the service, or 1s.", "1s"),
+    "timeout": ("check timeout", "Leave empty to use the service's timeout (1s if it has none).", "1s"),
 }
 LIMIT_TEXTS = {
-    "recover_within": ("recovery time", "From the start of a fault.", "30s"),
-    "detect_within": ("time to detect", "From the start of a fault.", "1s"),
-    "availability": ("availability", "During the whole run.", ">= 95%"),
-    "p99": ("p99 latency", "During the whole run.", "<= 500ms"),
-    "availability_during_faults": ("availability in faults", "While a fault is active.", ">= 99%"),
-    "p99_during_faults": ("p99 latency in faults", "While a fault is active.", "<= 500ms"),
-    "recover_after_rollback": ("recovery after rollback", "From the end of a fault.", "5s"),
+    "recover_within": ("recovery time", "Measured from the start of a fault.", "30s"),
+    "detect_within": ("time to detect", "Measured from the start of a fault.", "1s"),
+    "availability": ("availability", "Measured over the whole run.", ">= 95%"),
+    "p99": ("p99 latency", "Measured over the whole run.", "<= 500ms"),
+    "availability_during_faults": ("availability in faults", "Measured while a fault is active.", ">= 99%"),
+    "p99_during_faults": ("p99 latency in faults", "Measured while a fault is active.", "<= 500ms"),
+    "recover_after_rollback": ("recovery after rollback", "Measured from the end of a fault.", "5s"),
 }
 
 

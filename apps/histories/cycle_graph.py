@@ -66,8 +66,8 @@ MEANS = {
     "ww": "both wrote it, and the first was overwritten by the second",
     "wr": "the first wrote what the second read",
     "rw": "the first read it before the second wrote",
-    "process": "the same client ran the one before the other",
-    "real time": "the first was over before the second began",
+    "process": "the same client ran the first before the second",
+    "real time": "the first ended before the second began",
 }
 
 

@@ -95,7 +95,7 @@ def _answer(history: History, out: Path, ended: bool, status: int, words: list[s
         answer = json.loads(out.read_bytes())
     except ValueError:
         why = (
-            "perhaps for want of memory"
+            "possibly because it ran out of memory"
             if status < 0
             else f"saying: {words[-1].strip() if words else 'nothing'}"
         )

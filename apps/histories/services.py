@@ -97,7 +97,7 @@ def _choices(given: Mapping[str, Any]) -> dict[str, str | int]:
     initial = given.get("initial")
     initial = "" if initial is None else str(initial).strip()
     if len(initial) > MAX_INITIAL:
-        problems.append(Problem("initial", f"has {len(initial)} characters; the most are {MAX_INITIAL}"))
+        problems.append(Problem("initial", f"has {len(initial)} characters; the limit is {MAX_INITIAL}"))
     limit = given.get("limit") or 60
     try:
         limit = int(limit)

@@ -26,7 +26,7 @@ class JudgeForm(forms.Form):
     spec = forms.ChoiceField(
         label="Data model",
         required=False,
-        help_text="Detected from the operations if empty.",
+        help_text="Leave empty to detect it from the operations.",
     )
     checker = forms.ChoiceField(label="Checker", required=False)
     level = forms.ChoiceField(label="Isolation level", required=False, help_text="For transactions only.")
@@ -34,7 +34,7 @@ class JudgeForm(forms.Form):
         label="Initial value",
         required=False,
         max_length=services.MAX_INITIAL,
-        help_text="Of every register, for example 0. Detected if empty.",
+        help_text="The value that every register starts with, for example 0. Leave empty to detect it.",
     )
     limit = forms.IntegerField(
         label="Time limit",
@@ -42,7 +42,7 @@ class JudgeForm(forms.Form):
         initial=60,
         min_value=services.LIMITS[0],
         max_value=services.LIMITS[1],
-        help_text="In seconds. After that the result is inconclusive.",
+        help_text="In seconds. If the analysis takes longer, the result is inconclusive.",
     )
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:

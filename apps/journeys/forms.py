@@ -51,7 +51,7 @@ def _rest() -> forms.JSONField:
 class PasteForm(forms.Form):
     text = _text(
         "curl commands",
-        "In your browser's network tab, use “Copy as cURL”. grpcurl and a file's text work too.",
+        "In your browser's network tab, use “Copy as cURL”. You can also paste grpcurl commands or a file's contents.",
         'curl https://shop.example.com/login --json \'{"user": "anna", "password": "…"}\'\n'
         'curl https://shop.example.com/orders -H \'Authorization: Bearer …\' --json \'{"item": 7, "ref": "a1"}\'\n'
         "curl https://pay.example.com/charges",
@@ -78,7 +78,7 @@ class YamlForm(forms.Form):
 
 class JourneyForm(forms.Form):
     name = forms.CharField(
-        label="Name", help_text="What the journey makes, for example order.", required=False
+        label="Name", help_text="What the journey creates, for example “order”.", required=False
     )
     rate = _text("Rate", "How often a run sends the journey.", "5/s")
     timeout = _text("Timeout", "For each request.", "5s")
@@ -102,18 +102,18 @@ class RequestForm(forms.Form):
     address = _text("Path, query or command", example="/orders")
     service = _choice("Service", {})
     status = _text("Good status", example="2xx")
-    headers = _text("Headers", "One on each line, as in Authorization: Bearer {token}.", rows=3)
-    keep = _text("Keep from the answer", "One on each line, as in token: data.token.", rows=3)
+    headers = _text("Headers", "One per line, for example Authorization: Bearer {token}.", rows=3)
+    keep = _text("Keep from the response", "One per line, for example token: data.token.", rows=3)
     kind = _choice("Body format", KINDS)
     body = _text(
         "Body", "{mark} inserts the test ID. {uuid} and {hex32} insert a new random ID.", rows=5, strip=False
     )
     redirects_to = _text("Redirects to", "A path such as /orders/*.")
-    poll = _text("Poll for", "Repeats the request until its answer is good, for example 30s.")
-    by = _text("Kept id", "A kept value to look for instead of the test ID, for example id.")
-    name = _text("Name of the check", "The outcome that this checks, for example charged.")
+    poll = _text("Poll for", "Repeats the request until it succeeds, for at most this long. Example: 30s.")
+    by = _text("Kept id", "Look for a value kept from a response, such as id, instead of the test ID.")
+    name = _text("Name of the check", "Name the outcome that is checked, for example “charged”.")
     times = _choice("Each test ID arrives", TIMES)
-    find = _text("Entries in the answer", "JMESPath, for example items[].ref.", "The whole list")
+    find = _text("Entries in the response", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
     requires = _text(
         "Requires check", "Another data check that must also find the test ID, for example stored."

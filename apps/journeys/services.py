@@ -60,7 +60,9 @@ def check(data: object, target: Target, by: By, lines: Lines | None = None) -> C
     except BadInput as error:
         raise BadInput([*error.problems, *problems]) from None
     if definition.service not in ("", target.name):
-        problems.append(Problem("service", f"The journey is stored with {target.name}. Remove `service`."))
+        problems.append(
+            Problem("service", f"The journey already belongs to {target.name}. Remove `service`.")
+        )
     definition = replace(definition, service="")
     others = list(complete().filter(name__in=definition.services)) if definition.services else []
     problems += _unknown(definition, {other.name for other in others})
@@ -92,7 +94,10 @@ def _unknown(definition: Definition, known: set[str]) -> list[Problem]:
         "effects": definition.effects,
     }
     return [
-        Problem(f"{name}.{i}.service", f"Unknown service “{part.service}”. Use one that you may change.")
+        Problem(
+            f"{name}.{i}.service",
+            f"Unknown service “{part.service}”. Use a service that you have permission to change.",
+        )
         for name, listed in parts.items()
         for i, part in enumerate(listed)
         if part.service and part.service not in known

@@ -217,7 +217,7 @@ def _release(mains: Collection[int], ended_before: datetime) -> None:
     changes = _Changes(())
     changes.regrouped = _groups.outlasting(mains, ended_before)
     for part in changes.regrouped:
-        changes.log(part, timezone.now(), Kind.CHANGED, f"Goes on after incident {part.part_of_id} ended")
+        changes.log(part, timezone.now(), Kind.CHANGED, f"Continues after incident {part.part_of_id} ended")
         changes.tell(part, part.target.name, f"still {shown(part.status).lower()}")
     changes.save()
 
@@ -282,7 +282,9 @@ def _decide(
         return _continued(incident, check, limits.name, changes)
     if incident:
         incident.ended_at = since
-        changes.log(incident, since, Kind.CLOSED, "An incident with another cause follows" if bad else "")
+        changes.log(
+            incident, since, Kind.CLOSED, "Followed by an incident with a different cause" if bad else ""
+        )
         changes.tell(incident, limits.name, f"up again after {seconds(incident.lasted)}")
     return _opened(check, since, run, limits.name, changes) if bad else None
 

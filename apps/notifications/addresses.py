@@ -23,7 +23,7 @@ EXAMPLE = "mailtos://user:password@example.com?to=team@example.com"
 LOCAL = {"dbus", "glib", "gnome", "kde", "macosx", "qt", "syslog", "windows"}  # act on the host itself
 FILES = ("attach", "file", "pgp", "template")  # parts of parameters that name files of the host
 MIN_SECRET = 6  # characters
-OWN_HOST = "This URL uses chaosboard's own host. Choose another service."
+OWN_HOST = "This URL would act on the host that runs chaosboard. Choose another notification service."
 UNKNOWN = f"Unknown notification URL. Example: {EXAMPLE}"
 
 

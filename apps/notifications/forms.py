@@ -16,7 +16,7 @@ class RouteForm(AddressForm, forms.ModelForm):
     events = forms.MultipleChoiceField(
         choices=Event,
         required=False,
-        help_text="Select none to get only the results of schedules that notify this destination.",
+        help_text="If you select none, this destination only gets results from schedules that name it.",
         widget=forms.CheckboxSelectMultiple,
     )
 
@@ -40,8 +40,8 @@ class RouteForm(AddressForm, forms.ModelForm):
             "timezone": forms.TextInput(attrs={"list": "zones", "autocomplete": "off"}),
         }
         help_texts = {
-            "team": "Sends what happens to the services of this team.",
-            "quiet_hours": f"Only critical messages are sent then. Also with days: {hours.EXAMPLE}.",
+            "team": "Sends notifications about this team's services.",
+            "quiet_hours": f"During these hours, only critical messages are sent. You can add days: {hours.EXAMPLE}.",
         }
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -138,7 +138,7 @@ def _send_once(service: Any, url: str, place: int, letter: _Letter) -> tuple[boo
     elif forbidden:
         answer = addresses.without_secrets(forbidden[0], url, service)
     elif attempt.is_rate_limited:
-        answer = "The service limits the rate of messages (status 429)."
+        answer = "The service is rate limiting messages (status 429)."
     return sent, answer
 
 

@@ -205,7 +205,7 @@ def _gaps(what: str, rows: list[Json]) -> Iterator[str]:
         yield f"No {what} of {_nodes(same)}: {log_patterns.why_missing(same[0])}"
     if dropped := [row for row in rows if row.get("dropped")]:
         lost = text.count(sum(row["dropped"] for row in dropped), "log line")
-        yield f"Dropped at a limit: {lost} of {_nodes(dropped)}."
+        yield f"Dropped because of a size limit: {lost} of {_nodes(dropped)}."
 
 
 def _grouped(rows: Iterable[Json], key: Callable[[Json], Hashable]) -> list[list[Json]]:

@@ -66,7 +66,7 @@ WITHOUT = "Can't create PDF: Pango is missing. Install libpango."
 REMEDY = "Install libpango-1.0-0 and libpangoft2-1.0-0 (Debian), pango (Fedora, Homebrew), or print the page."
 PENDING = {
     _venv.IN_PROGRESS: "",
-    _venv.SIGN_IN: "Ask a user to export one PDF, or print the page.",
+    _venv.SIGN_IN: "Ask a signed-in user to export a PDF first, or print the page.",
 }  # remedies
 
 

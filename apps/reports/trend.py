@@ -68,7 +68,7 @@ def _changed(before: Point, now: Point) -> str:
     if now.target_version and now.target_version != before.target_version:
         parts.append(now.target_version)
     elif now.target_print != before.target_print:
-        parts.append("the service as registered changed")
+        parts.append("the service's settings changed")
     if now.version != before.version:
         parts.append(f"experiment v{now.version}")
     return ", ".join(parts)

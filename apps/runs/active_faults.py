@@ -29,12 +29,12 @@ MAX_HEALED = 25  # healed faults on the page
 
 STATES = {
     "planned": "Scheduled, not injected yet.",
-    "injecting": "Rollback plan saved, fault being applied.",
+    "injecting": "The rollback plan is saved, and the fault is being injected.",
     "active": "Rolls back automatically if the run stops responding.",
     "healing": "Removing the fault.",
-    "clean": "Removal verified on the system.",
-    "unverified": "Removed, but the system can't be read. Retrying.",
-    "stuck": "Still on the system. Retrying.",
+    "clean": "chaosboard verified that the fault is gone.",
+    "unverified": "The fault was rolled back, but chaosboard can't verify that yet. Retrying.",
+    "stuck": "The fault is still active. Retrying the rollback.",
     "acknowledged": "Closed by a person who checked the system.",
 }
 
@@ -116,7 +116,7 @@ def acknowledge(id: str, by: str) -> ActiveFault | Injection | None:
 def _acknowledge_row(id: str, by: str) -> Injection | None:
     """The same for a fault whose site is off, and may never come back."""
     if row := Injection.objects.filter(record_id=id, state__in=("unverified", "stuck")).first():
-        row.text = f"{row.text}; {by} looked at it and answers for it, it was {row.state}"
+        row.text = f"{row.text}; {by} checked it and marked it as resolved while it was {row.state}"
         row.state = "acknowledged"
         row.save(update_fields=["state", "text"])
         alerts.resolve(f"rollback {row.pk}")

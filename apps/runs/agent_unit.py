@@ -47,5 +47,5 @@ def install(name: str, redis_url: str, state: Path) -> str:
             if done.returncode:
                 raise EngineError(f"systemctl {command[0]} failed: {done.stderr.strip()}")
     except OSError as error:
-        raise EngineError(f"Can't install {unit}: {error}.", "Does this host run systemd?") from None
+        raise EngineError(f"Can't install {unit}: {error}.", "Check that this host runs systemd.") from None
     return unit

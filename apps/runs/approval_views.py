@@ -63,5 +63,5 @@ def refuse(request: HttpRequest, pk: int) -> HttpResponse:
         messages.error(request, str(error))
     else:
         what = "assessment" if approval.assessment_id else "run"
-        messages.success(request, f"Refused. The {what} doesn't start.")
+        messages.success(request, f"Refused. The {what} will not start.")
     return redirect(approval)

@@ -32,7 +32,7 @@ class ApprovalNeeded(Refused):
         remedy = (
             f"Type {environment} at {where}."
             if environment.typed
-            else f"Another user approves it at {where}."
+            else f"Another user must approve it at {where}."
         )
         what = "Run" if approval.assessment_id is None else "Assessment"
         super().__init__(f"{what} not started: environment {environment} needs a {needs}.", remedy)

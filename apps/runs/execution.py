@@ -79,13 +79,11 @@ def why_waiting(run: Run) -> str:
     """Why the run could not begin now although no other run of its service is under way; "" where it could."""
     name = run.target_document["name"]
     if files.is_locked(runner.lock_file(state_directory(), name)):
-        return (
-            f"Another process still runs an experiment on {name}: a worker that hangs, or one in a terminal."
-        )
+        return f"Another process is still running an experiment on {name}. Look for a hung worker, or a run in a terminal."
     with everything():
         others = run.version.fault_names
     if any(files.is_locked(runner.lock_file(state_directory(), other)) for other in others):
-        return "Another experiment is active on a service that gets a fault."
+        return "Another experiment is active on a service that this experiment targets."
     return reserves.state_full(state_directory())
 
 
@@ -230,8 +228,9 @@ def clock_offset() -> float:
 def _about_clock(offset: float) -> str:
     direction = "ahead of" if offset > 0 else "behind"
     return (
-        f"The clock of the worker's host {socket.gethostname()} is {abs(offset):.1f} s {direction} that of the "
-        "database. Measurements are not affected; times of day in this run are. Synchronize the clocks."
+        f"The clock of the worker's host {socket.gethostname()} is {abs(offset):.1f} s {direction} the "
+        "database's clock. This shifts the timestamps of this run, but not its measurements. "
+        "Synchronize the clocks."
     )
 
 

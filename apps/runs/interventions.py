@@ -75,7 +75,7 @@ def _why_too_long(run: Run, what: str, more: float) -> str:
 def _store(run: Run, kind: str, by: str, data: Mapping[str, object]) -> None:
     if run.state != Run.State.RUNNING:
         over = "has ended" if run.done else "has not started"
-        raise Refused(f"Run {run.pk} {over}. Notes and extensions need an active run.")
+        raise Refused(f"Run {run.pk} {over}. You can only extend a run or add notes here while it is active.")
     Intervention.objects.create(run=run, kind=kind, by=by, data=data)
 
 

@@ -220,7 +220,7 @@ def _whole(posted: QueryDict, name: str) -> int | None:
     if not text:
         return None
     if not text.isdecimal() or not 1 <= int(text[:9]) <= retention.MAX_LIMIT or len(text) > 7:
-        raise BadInput([Problem(name, f"{text!r} is not a whole number from 1. Leave empty for no limit.")])
+        raise BadInput([Problem(name, f"{text!r} is not a positive whole number. Leave empty for no limit.")])
     return int(text)
 
 

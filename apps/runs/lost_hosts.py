@@ -40,6 +40,6 @@ def _end(run: Run) -> bool:
             f"Aborted: host {host} stopped responding",
         )
     finish(run, recorder, result)
-    text = f"{host} is not responding. It rolls back its faults itself."
+    text = f"{host} is not responding. The host rolls back its own faults automatically."
     Injection.objects.filter(run=run, state__in=ROLLS_BACK).update(state="unverified", text=text)
     return True

@@ -111,8 +111,8 @@ def _site_for_all(target: Target, others: list[Target]) -> str:
     needed = {_site_for(target), *(service.site for service in others if service.local)} - {""}
     if len(needed) > 1 or (needed - {*sites.here()} and needed - {*sites.others()}):
         raise Refused(
-            "Run not started: no responding host controls all services with a fault.",
-            "Save them on one host, or use a remote driver.",
+            "Run not started: no single available chaosboard host controls all services in this experiment.",
+            "Add the services on the same host, or use a remote driver.",
         )
     return next(iter(needed), "")
 

@@ -33,7 +33,11 @@ def far(message: Message, to: str) -> None:
     if agents.serves():
         answer = far_end.answer(state.root(), message)
     else:
-        answer = to_answer(Refused("This is chaosboard, not an agent.", f"Start one: {MANAGE} agent NAME"))
+        answer = to_answer(
+            Refused(
+                "This process is a chaosboard worker, not an agent.", f"Start an agent: {MANAGE} agent NAME"
+            )
+        )
     if to:
         answers.send(to, answer)
 

@@ -34,7 +34,9 @@ def add(form: AddressForm, service: Target | None, by: str) -> Route:
     team = service.team_id if service else visibility.team_of_new_rows()
     places = visibility.current().reached
     if places is not None and not any(place.team == team and not place.only for place in places):
-        raise _refused("Adding a destination needs the role Owner in the whole team. Ask an administrator.")
+        raise _refused(
+            "Adding a destination needs the role Owner in all of the team's environments. Ask an administrator."
+        )
     route = Route(name=form.cleaned_data["name"], team_id=team, events=[], created_by=by)
     save_route(route, form.cleaned_data["url"])
     return route

@@ -29,7 +29,7 @@ def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Proble
     if not isinstance(service, Target):
         service = Target.objects.filter(name=str(service)).first()
     if service is None:
-        return [Problem("service", "Unknown service. Enter the name of one.")]
+        return [Problem("service", "Unknown service. Enter the name of an existing service.")]
     before = schedule.assesses if schedule.assesses and schedule.experiment.target == service else {}
     chosen = {key: value for key, value in {**before, **data}.items() if key in options.KEYS}
     try:
@@ -57,7 +57,7 @@ def prepare(schedule: Schedule) -> Planned | EngineError:
             return services.prepare(service, wanted, schedule.created_by)
     except EngineError:  # its text may name the services of other teams
         return Refused(
-            "Assessment not started: its plan can't be made.", "Save the schedule again to see why."
+            "Assessment not started: chaosboard can't create its plan.", "Save the schedule again to see why."
         )
 
 

@@ -80,7 +80,7 @@ def _report_left_out(calendar: FreezeCalendar, reading: ical.Reading) -> None:
         notify(
             Severity.WARNING,
             f"Freeze calendar has events left out: {calendar.name}",
-            f"{lost}\nScheduled runs start during these events. Check their times.",
+            f"{lost}\nThese events don't block scheduled runs. Check their times.",
             target=None,
             path=reverse("schedules:list"),
             key=f"freeze calendar {calendar.pk} {sha256(lost.encode()).hexdigest()[:16]}",
@@ -93,7 +93,7 @@ def _fail(calendar: FreezeCalendar, problem: str, now: datetime) -> None:
         notify(
             Severity.WARNING,
             f"Freeze calendar not read: {calendar.name}",
-            f"{problem}\nIts last known freeze periods stay in force. Check its address.",
+            f"{problem}\nThe last known freeze periods still apply. Check the calendar's address.",
             target=None,
             path=reverse("schedules:list"),
             key=f"freeze calendar {calendar.pk} {calendar.read_at.isoformat()}",

@@ -34,10 +34,10 @@ TOO_MANY = f"it has more than {MAX_PERIODS:,} events in the next year. Use a cal
 
 # What is said about events
 CANCELED = "Left out as canceled"
-NO_LENGTH = "Left out for lack of a duration"
-UNREADABLE = "Left out for unreadable times"
+NO_LENGTH = "Left out because the duration is missing"
+UNREADABLE = "Left out because the times are unreadable"
 NO_EVENT = "Left out as not an event"
-UNKNOWN_ZONE = "Unknown time zone, replaced by that of the calendar"
+UNKNOWN_ZONE = "Unknown time zone, replaced by the calendar's time zone"
 UNINTENDED = (NO_LENGTH, UNREADABLE)
 
 _OF_TIME = "DTSTART|DTEND|DURATION|RRULE|RDATE|EXDATE|RECURRENCE-ID"
@@ -109,9 +109,7 @@ def read_here(
             if len(periods) > MAX_PERIODS:
                 _refuse(TOO_MANY)
     if not periods and UNREADABLE in reading.left_out:
-        _refuse(
-            f"“{reading.left_out[UNREADABLE][0]}” is no event of a valid iCalendar file. Check its times."
-        )
+        _refuse(f"“{reading.left_out[UNREADABLE][0]}” is not a valid iCalendar event. Check its times.")
     reading.periods = sorted(periods)
     return reading
 

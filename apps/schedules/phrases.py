@@ -67,7 +67,9 @@ def objection(phrase: str) -> str:
 def _line(phrase: str) -> str:
     phrase = phrase.lower()
     if counted := _COUNTED.search(phrase):
-        raise _Unclear(f"Can't count “{counted[0]}”. Use an interval (every 3 days) or cron (0 9 1 */3 *).")
+        raise _Unclear(
+            f"Can't turn “{counted[0]}” into a schedule. Use an interval (every 3 days) or cron (0 9 1 */3 *)."
+        )
     for pattern, meaning in _SYNONYMS.items():
         phrase = re.sub(pattern, meaning, phrase)
     if every := INTERVAL.fullmatch(phrase):
@@ -75,7 +77,9 @@ def _line(phrase: str) -> str:
     time, part = TIME.search(phrase), _PART.search(phrase)
     rest = _PART.sub("\0", TIME.sub("\0", phrase, count=1), count=1)
     if _PART.search(rest) or re.search(r"\band (every )?\0|\0 ?and\b", rest):
-        raise _Unclear("Words can name one time of day. For several, use cron like 0 9,17 * * *.")
+        raise _Unclear(
+            "A schedule in words can have only one time of day. For several, use cron like 0 9,17 * * *."
+        )
     words = FILLERS.sub(" ", rest.replace("\0", " ")).split()
     if not (time or part or words):
         return ""
@@ -90,7 +94,9 @@ def _line(phrase: str) -> str:
             f"It is unclear which {part[1]}s are meant. Name the days, as in “mon to fri at 23:00”."
         )
     if part and part[1] == "night" and hour < 12 and days != NAMED["day"]:
-        raise _Unclear("After midnight, a night is on the next day. Name that day, as in “saturday at 2:00”.")
+        raise _Unclear(
+            "A time after midnight belongs to the next day. Name that day, as in “saturday at 2:00”."
+        )
     return f"{int(time[2] or 0) if time else 0} {hour} {days}"
 
 

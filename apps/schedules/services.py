@@ -58,7 +58,10 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
         gaps = [(later - time).total_seconds() for time, later in pairwise(times)]
         if gaps and schedule.delay >= min(gaps):
             problems.append(
-                Problem("delay", f"Use less than the time between two runs, {seconds(min(gaps))}.")
+                Problem(
+                    "delay",
+                    f"The delay must be shorter than the time between two runs, which is {seconds(min(gaps))}.",
+                )
             )
     except BadInput as error:
         problems += error.problems
@@ -282,7 +285,10 @@ def _incident(schedule: Schedule) -> str:
     if incident is None:
         return ""
     is_own = incident.target.team_id == schedule.experiment.target.team_id
-    return f"{incident.target if is_own else neutral(incident.target_id)} has an incident since {incident.began_at:%H:%M} UTC."
+    return (
+        f"{incident.target if is_own else neutral(incident.target_id)} has had an open incident "
+        f"since {incident.began_at:%H:%M} UTC."
+    )
 
 
 def _make_way(schedule: Schedule) -> None:

@@ -28,8 +28,8 @@ class PageForm(forms.ModelForm):
         fields = ("title", "team", "public")
         labels = {"public": "Public"}
         help_texts = {
-            "team": "Its owners can change the page.",
-            "public": "The address is readable, and search engines can list the page.",
+            "team": "The team's owners can change the page.",
+            "public": "The page gets a readable URL, and search engines can list it.",
         }
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:

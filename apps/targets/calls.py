@@ -21,7 +21,9 @@ from engine.target import Target as EngineTarget
 FRESH = 300.0  # seconds in which a plan does not watch again
 LOGIN = ("user", "password", "database")
 LOGIN_FIELDS = {f"connection.{name}" for name in LOGIN}
-NOT_WATCHED = "Some calls were not watched: no driver shows their processes on this host."
+NOT_WATCHED = (
+    "Some calls could not be observed, because chaosboard can't find the calling processes on this host."
+)
 
 
 @contextmanager
@@ -71,7 +73,7 @@ def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
     """
     every = offers(target)
     if not (wanted := [call for call in every if call.id == id]):
-        raise Refused("This call is no longer offered.", "Reload the page.")
+        raise Refused("This call is no longer in the list of suggestions.", "Reload the page.")
     for call in wanted:
         start = call.called if call.is_worker and not call.caller.row else call.caller
         wanted += [
@@ -97,7 +99,7 @@ def add_all(target: Target, by: By, only: Callable[[Call], bool] = bool) -> list
         try:
             add(target, call.id, by, {})
         except EngineError as error:
-            problems.append(f"{call.caller.name} → {call.called.name} is not added: {error}")
+            problems.append(f"{call.caller.name} → {call.called.name} was not added: {error}")
     return problems
 
 

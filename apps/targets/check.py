@@ -44,7 +44,7 @@ def examine_entry(target: Target) -> None:
     """Raises BadInput if the entry address does not answer. It can't before nodes that chaosboard is yet to start."""
     if any(map(_starts, target.nodes)) or (look := check_entry(target)) is None or look.reachable:
         return
-    why = f"{look.address}: {look.answer.rstrip('.')}. Start what listens there, or change the entry address."
+    why = f"{look.address}: {look.answer.rstrip('.')}. Start the server at that address, or change the entry address."
     raise BadInput([Problem("entry", why)])
 
 

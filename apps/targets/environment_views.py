@@ -19,7 +19,8 @@ from engine.target import share_of_nodes
 
 class EnvironmentForm(forms.ModelForm):
     max_down = forms.CharField(
-        label="Max blast radius", help_text="Nodes of a service with faults at once, for example 50%."
+        label="Max blast radius",
+        help_text="How many nodes of a service may have a fault at once, for example 50%.",
     )
     max_duration = forms.CharField(
         label="Max fault duration", required=False, help_text="For example 5m. Leave empty for no limit."
@@ -43,11 +44,11 @@ class EnvironmentForm(forms.ModelForm):
         super().__init__(*args, label_suffix="", **kwargs)
         self.fields["allowed_faults"].choices = [(name, name) for name in FAULTS.names()]
         self.fields["confirmation"].label = "Before a run starts"
-        self.fields["confirmation"].help_text = "Also for runs by API and schedule."
+        self.fields["confirmation"].help_text = "Also applies to runs started by the API or a schedule."
         self.fields["timezone"].required = False
         is_unused = not self.instance.hours and self.instance.timezone == "UTC"
         self.fields["timezone"].widget.attrs["data-own-zone"] = is_unused and not self.is_bound
-        self.fields["hours"].help_text = "Runs start only then. Leave empty for any time."
+        self.fields["hours"].help_text = "Runs start only during these hours. Leave empty for any time."
         self.initial["max_down"] = units.show(self.instance.max_down, "share")
         cap = self.instance.max_duration
         self.initial["max_duration"] = units.show(cap, "duration") if cap else ""

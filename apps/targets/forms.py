@@ -87,7 +87,7 @@ def entry_field(initial: str = "") -> forms.CharField:
         required=False,
         initial=initial,
         label="Entry address",
-        help_text="Only if clients connect through a proxy, such as HAProxy or PgBouncer.",
+        help_text="Needed only if clients connect through a proxy, such as HAProxy or PgBouncer.",
         widget=forms.TextInput(attrs={"placeholder": "host:port or URL", "autocomplete": "off"}),
     )
 
@@ -111,7 +111,7 @@ class NodeForm(forms.Form):
     tags = forms.CharField(
         required=False,
         label="Tags",
-        help_text="Select nodes by tag in faults, for example zone-a.",
+        help_text="Faults can select nodes by these tags, for example zone-a.",
         widget=forms.TextInput(attrs={"placeholder": "zone-a", "autocomplete": "off"}),
     )
 
@@ -189,7 +189,9 @@ class TargetForm(forms.Form):
         label="Service name",
         widget=forms.TextInput(attrs={"placeholder": "orders", "autocomplete": "off", "required": True}),
     )
-    kind = forms.ChoiceField(required=False, label="Type", help_text="Decides how its health is checked.")
+    kind = forms.ChoiceField(
+        required=False, label="Type", help_text="Determines how the service's health is checked."
+    )
     environment = forms.CharField(
         required=False,
         label="Environment",
@@ -200,13 +202,13 @@ class TargetForm(forms.Form):
     max_down = forms.CharField(
         required=False,
         label="Max blast radius",
-        help_text="Nodes a fault can hit at once, for example 50%. Applies to the environment.",
+        help_text="How many nodes may have a fault at once, for example 50%. Applies to the whole environment.",
         widget=forms.TextInput(attrs={"placeholder": "100%", "autocomplete": "off"}),
     )
     depends_on = forms.MultipleChoiceField(
         required=False,
         label="Depends on",
-        help_text="Services this one calls.",
+        help_text="The services that this service calls.",
         widget=forms.CheckboxSelectMultiple,
     )
     optional = forms.MultipleChoiceField(
@@ -227,7 +229,7 @@ class TargetForm(forms.Form):
         label="Failed checks",
         widget=_THRESHOLD,
         initial=3,
-        help_text="An incident opens after this many in a row, and closes after as many good ones.",
+        help_text="This many failed checks in a row open an incident. The same number of successful checks close it.",
     )
     incident_nodes = forms.IntegerField(
         required=False,
@@ -258,7 +260,7 @@ class TargetForm(forms.Form):
     dashboard = forms.CharField(
         required=False,
         label="Dashboard",
-        help_text="Each run links to this URL, with its start and end filled in.",
+        help_text="Each run links to this URL, with the run's start and end times filled in.",
         widget=forms.TextInput(
             attrs={
                 "placeholder": "https://grafana.example/d/x?from={from_ms}&to={to_ms}",
@@ -266,7 +268,9 @@ class TargetForm(forms.Form):
             }
         ),
     )
-    team = forms.ChoiceField(required=False, label="Team", help_text="Only its members see the service.")
+    team = forms.ChoiceField(
+        required=False, label="Team", help_text="Only members of this team can see the service."
+    )
     description = forms.CharField(
         required=False, label="Description", widget=forms.Textarea(attrs={"rows": 3})
     )
@@ -283,7 +287,7 @@ class TargetForm(forms.Form):
     )
     entry = entry_field()
     selector = forms.ChoiceField(
-        required=False, label="Nodes", help_text="List them, or let chaosboard find them."
+        required=False, label="Nodes", help_text="List the nodes yourself, or let chaosboard find them."
     )
     force = forms.BooleanField(
         required=False,

@@ -83,7 +83,11 @@ def _problems_of_foreign(
 ) -> list[Problem]:
     """None stands for the entry address. What is stored already may stay, so that a collision locks no owner out."""
     if None in foreign and not (instance and instance.entry == described.entry):
-        return [Problem("entry", "A service that you may not change has this address. Ask an administrator.")]
+        return [
+            Problem(
+                "entry", "This address belongs to a service that you may not change. Ask an administrator."
+            )
+        ]
     known = [node.to_engine() for node in instance.nodes.all()] if instance else []
     if new := [node for node in foreign if node and node not in known]:
         what = "the address of a node, or its process or container" if new[0].address else "this worker"

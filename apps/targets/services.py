@@ -184,7 +184,7 @@ def delete_target(target: Target) -> None:
             target.delete()
     except models.ProtectedError:
         raise Refused(
-            f"{target.name} has runs, and their reports need the service.",
+            f"{target.name} has runs whose reports still refer to it.",
             "Delete its runs first.",
         ) from None
     release(nodes)
@@ -199,7 +199,10 @@ def _refuse_while_faulted(target: Target) -> None:
     )  # another team's experiment can't keep a service: its runs are refused from now on
     for use in uses.select_related("version__experiment"):
         if use.version == (experiment := use.version.experiment).current:
-            raise Refused(f"{target.name} gets a fault in “{experiment}”.", "Delete or change that first.")
+            raise Refused(
+                f"Experiment “{experiment}” injects a fault into {target.name}.",
+                "Delete or change that experiment first.",
+            )
 
 
 def check_target(target: Target) -> Json:

@@ -11,7 +11,7 @@ def validate_time_zone(name: str) -> None:
     try:
         ZoneInfo(name)
     except (KeyError, ValueError, OSError):
-        raise ValidationError(f"{name!r} is no time zone; write it as in Europe/Paris") from None
+        raise ValidationError(f"{name!r} is not a time zone; use a name such as Europe/Paris") from None
 
 
 class Subscription(models.Model):

@@ -110,7 +110,7 @@ CASES = (
     Case("chaos-mesh", "web", "Chaos Mesh is not installed", PODCHAOS),
     *(Case(fault, "web", "", params, inside=way) for way in WAYS_INSIDE for fault, params in INSIDE.items()),
     Case("cordon", "web", "node "),
-    Case("cordon", "bare", "No workload would bring back chaosboard-bench/bare", {"drain": True}),
+    Case("cordon", "bare", "would permanently delete chaosboard-bench/bare", {"drain": True}),
     Case("cordon", "web", "web pods", {"drain": True}, lasts="20s", first="delete pod bare"),
     Case(
         "evict",

@@ -11,7 +11,6 @@ NOT_GUIDES = {
     "architecture",
     "clients",
     "commands",
-    "drivers",
     "events",
     "faults",
     "kinds",

@@ -20,7 +20,7 @@ _ALL = Incident.objects.select_related("target")
 class IncidentInfo(Schema):
     id: int = Field(alias="incident.pk")
     service: str = Field(alias="incident.target.name")
-    status: str = Field(alias="incident.status", description="the worst: part, failing or down")
+    status: str = Field(alias="incident.status", description="the worst state so far: part, failing or down")
     headline: str
     text: str
     error: str
@@ -28,12 +28,16 @@ class IncidentInfo(Schema):
     began_at: datetime = Field(alias="incident.began_at")
     ended_at: datetime | None = Field(alias="incident.ended_at")
     duration: float = Field(alias="incident.elapsed", description="seconds, until now if it is open")
-    run: int | None = Field(alias="incident.run_id", description="whose fault began it")
-    caused_by_run: bool = Field(alias="incident.hurt", description="false once it outlasts the run")
+    run: int | None = Field(alias="incident.run_id", description="the run whose fault caused the incident")
+    caused_by_run: bool = Field(alias="incident.hurt", description="false once the incident outlasts the run")
     impact: str = Field(description="on users: errors or unaffected; empty if unknown")
     acknowledged_by: str = Field(alias="incident.acknowledged_by")
-    part_of: int | None = Field(alias="incident.part_of_id", description="the main incident with its cause")
-    doubt: str = Field(alias="incident.doubt", description="why its timeouts may be chaosboard's own doing")
+    part_of: int | None = Field(
+        alias="incident.part_of_id", description="the main incident with the same cause"
+    )
+    doubt: str = Field(
+        alias="incident.doubt", description="why chaosboard itself may have caused the timeouts"
+    )
 
 
 class IncidentDependent(Schema):

@@ -38,7 +38,7 @@ class Aborted(Schema):
 @router.post(
     "/alerts",
     response=Aborted,
-    summary="Webhook of Alertmanager: an alert that begins during a run that watches its `service` is noted, and aborts it",
+    summary="Alertmanager webhook: record a new alert in the runs that watch its `service`, and abort them",
     openapi_extra=request_schema(
         {
             "alerts": {"type": "array", "items": ALERT},

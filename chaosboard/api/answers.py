@@ -47,7 +47,7 @@ def response_schema(schema: Json) -> Json:
 class Page(Schema):
     """Which part of a list is asked for."""
 
-    q: str = Field("", description="words that its rows contain")
+    q: str = Field("", description="only rows that contain these words")
     page: int = Field(1, ge=1, le=1_000_000, description="without `page` and `limit`, the list has all rows")
     limit: int = Field(100, ge=1, le=1000, description="rows in a page, where `page` or `limit` is given")
 

@@ -16,7 +16,9 @@ from engine.errors import BadInput, Problem
 
 router = Router()
 ALL = Approval.objects.select_related("version__experiment__target__environment")
-CONFIRM = {"confirm": {"type": "string", "description": "the environment's name, where it asks for that"}}
+CONFIRM = {
+    "confirm": {"type": "string", "description": "the environment's name, if it requires confirmation"}
+}
 
 
 class ApprovalInfo(Schema):
@@ -31,7 +33,9 @@ class ApprovalInfo(Schema):
     ends_at: datetime
     decided_by: str
     run: int | None = Field(alias="run_id")
-    assessment: int | None = Field(alias="assessment_id", description="whose whole plan it is for")
+    assessment: int | None = Field(
+        alias="assessment_id", description="the assessment whose whole plan needs approval"
+    )
 
     @staticmethod
     def resolve_state(approval: Approval) -> str:
@@ -59,7 +63,7 @@ def confirmation(request: HttpRequest) -> str:
         else ""
     )
     if not isinstance(name, str):
-        raise BadInput([Problem("confirm", "must be a text")])
+        raise BadInput([Problem("confirm", "must be a string")])
     return name
 
 

@@ -53,7 +53,7 @@ class AssessmentSummary(Schema):
     options: Chosen
     steps: int
     steps_done: int
-    finding: int | None = Field(alias="finding_id", description="that it runs again")
+    finding: int | None = Field(alias="finding_id", description="the finding whose test it repeats")
     approval: int | None = Field(alias="approval_id")
     trigger: str
     created_by: str
@@ -84,13 +84,15 @@ class RemainingStep(Schema):
 
 
 class Assessment(AssessmentSummary):
-    run: int | None = Field(description="that is queued or active")
+    run: int | None = Field(description="the run that is queued or active")
     progress: list[StepProgress]
-    findings: list[int] = Field(description="those of its report, once it has ended or waits")
-    new_findings: list[int] = Field(description="that were not open or accepted before")
+    findings: list[int] = Field(description="the findings of its report, once it has ended or is waiting")
+    new_findings: list[int] = Field(description="findings that were not open or accepted before")
     closed_findings: list[int]
     time_left: float | None = Field(description="estimated seconds; null unless it is running")
-    remaining: list[RemainingStep] = Field(description="that `continue` would run, once it is done")
+    remaining: list[RemainingStep] = Field(
+        description="the steps that `continue` would run, once the assessment is done"
+    )
 
     @staticmethod
     def resolve_time_left(row: Row) -> float | None:

@@ -25,8 +25,11 @@ OPTIONAL_CONFIRMATION["requestBody"]["required"] = False
 DOCUMENT = {
     "requestBody": {
         "required": True,
-        "description": "The experiment as YAML or JSON, by content type. Those of Chaos Toolkit, Litmus and Chaos Mesh "
-        "are converted; comments in the YAML of the answer list what was not carried over.",
+        "description": (
+            "The experiment as YAML or JSON, depending on the content type. "
+            "Chaos Toolkit, Litmus and Chaos Mesh experiments are converted. "
+            "Comments in the returned YAML list what was not carried over."
+        ),
         "content": {
             "application/yaml": {"schema": {"type": "string"}},
             "application/json": {"schema": {"type": "object"}},

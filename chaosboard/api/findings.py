@@ -59,7 +59,7 @@ class Finding(Schema):
     __annotations__["class"] = Annotated[
         str, Field(alias="shown.class_", description="defect or risk")
     ]  # a keyword
-    service: str = Field(alias="data.service", description="whose code or setup must change")
+    service: str = Field(alias="data.service", description="the service whose code or setup must change")
     dependency: str = Field(alias="data.dependency")
     journey: str = Field(alias="data.journey")
     text: str = Field(alias="data.text")
@@ -68,12 +68,12 @@ class Finding(Schema):
     location: str | None = Field(alias="shown.location", description="file:line in the service's own code")
     code: list[CodeLine] = Field(alias="shown.code", description="the lines around the location")
     missing: str = Field(alias="shown.missing", description="why there is no location, and how to get one")
-    library: str = Field(alias="shown.library", description="whose own setting the fix names")
+    library: str = Field(alias="shown.library", description="the client library whose setting the fix names")
     evidence: list[Excerpt] = Field(alias="shown.evidence", description="of the services that you may see")
     severity: str = Field(alias="data.severity")
     harm: int
     run: int | None = Field(alias="run_id", description="null once it is deleted")
-    assessment: int | None = Field(alias="assessment_id", description="that saw it last")
+    assessment: int | None = Field(alias="assessment_id", description="the latest assessment that found it")
     opened_at: datetime
     seen_at: datetime
     reason: str = Field(description="why it was accepted")

@@ -16,7 +16,7 @@ router = Router()
 CHUNK = 1 << 20  # bytes
 RULES = {
     "spec": {"type": "string", "description": "data model; default: detected"},
-    "checker": {"type": "string", "description": "checker; default: that of the data model"},
+    "checker": {"type": "string", "description": "checker; default: the data model's checker"},
     "level": {"type": "string", "description": "expected isolation level of transactions"},
     "initial": {"type": "string", "description": "initial value of every register; default: detected"},
     "limit": {"type": "integer", "description": "time limit in seconds", "default": 60},
@@ -83,7 +83,7 @@ class HistoryDetail(HistorySummary):
 class ConsistencyCheck(Schema):
     run: int = Field(alias="run.pk")
     service: str = Field(alias="run.target.name")
-    workload: str = Field(description="empty where only journeys checked their effects")
+    workload: str = Field(description="empty if the run only had the data checks of journeys")
     verdict: str = Field(description="about the data alone; empty while the run is active")
     headline: str
     created_at: datetime = Field(alias="run.created_at")

@@ -20,11 +20,11 @@ TEXT = {"type": "string"}
 REQUESTS = {"type": "array", "items": {"type": "object"}}
 FIELDS = {
     "name": TEXT,
-    "rate": {**TEXT, "description": "passes in a run, for example 5/s"},
-    "timeout": {**TEXT, "description": "of each request, for example 5s"},
+    "rate": {**TEXT, "description": "how often a run sends the journey, for example 5/s"},
+    "timeout": {**TEXT, "description": "timeout of each request, for example 5s"},
     "setup": {**REQUESTS, "description": "requests that log a virtual user in"},
     "steps": {**REQUESTS, "description": 'requests of one pass, such as {"get": "/orders"}'},
-    "effects": {**REQUESTS, "description": "where the marks must arrive"},
+    "effects": {**REQUESTS, "description": "data checks: where the test IDs must arrive"},
     "monitor": {**TEXT, "description": "interval of monitoring, for example 1m; not monitored without it"},
 }
 JOURNEY = request_schema(FIELDS, ["name", "steps"])
@@ -36,7 +36,7 @@ class Journey(Schema):
     id: int
     service: str
     name: str
-    document: Annotated[Json, "as it is saved; secrets are sealed"]
+    document: Annotated[Json, "as it is saved; secrets are encrypted"]
     checked_at: datetime | None
     failures: int
     error: Annotated[str, "without failures, it says why the journey was not checked"]
@@ -70,10 +70,10 @@ class Proof(Schema):
     ok: bool
     error: str
     document: Json
-    found: Annotated[list[str], "names of the effects that were added"]
+    found: Annotated[list[str], "names of the data checks that were added"]
     notes: list[str]
     passes: int
-    trial: Annotated[Json, "the deciding pass, with each request and answer"]
+    trial: Annotated[Json, "the deciding pass, with each request and response"]
 
 
 def _all() -> QuerySet[Row]:
@@ -102,7 +102,10 @@ def create(request: HttpRequest, pk: int) -> Any:
             "requests": {
                 "type": "array",
                 "items": {"type": "integer"},
-                "description": "numbers of those to use; default: all curl commands, and what only reads of HAR and Postman",
+                "description": (
+                    "numbers of the requests to use; default: "
+                    "all curl commands, and the read-only requests of HAR and Postman"
+                ),
             },
         },
         [],
@@ -111,7 +114,7 @@ def create(request: HttpRequest, pk: int) -> Any:
 def read(request: HttpRequest, pk: int) -> Any:
     target, data = get_object_or_404(Target, pk=pk), body(request, large=True)
     if not isinstance(data.get("text", ""), str):
-        raise BadInput([Problem("text", "must be a text")])
+        raise BadInput([Problem("text", "must be a string")])
     paste = pasting.read(data["text"].encode(), target) if "text" in data else pasting.fetch(target)
     numbered = dict(enumerate(paste.calls, 1))
     chosen = data.get("requests", [n for n, call in numbered.items() if pasting.is_preselected(call, paste)])
@@ -133,7 +136,7 @@ def read(request: HttpRequest, pk: int) -> Any:
 @router.post(
     "/{int:pk}/journeys/prove",
     response=Proof,
-    summary="Send a journey several times, correct it and search its effects; changes the service's data",
+    summary="Send a journey several times, correct it and propose data checks; changes the service's data",
     openapi_extra=JOURNEY,
 )
 def prove(request: HttpRequest, pk: int, proposed: bool = False) -> Any:
@@ -169,7 +172,7 @@ def delete(request: HttpRequest, pk: int) -> Any:
 
 @router.post(
     "/journeys/{int:pk}/try",
-    summary="Send one pass of a journey, and get each request and answer",
+    summary="Send a journey once, and get each request and response",
     openapi_extra=response_schema(schema(Trial)),
 )
 def try_once(request: HttpRequest, pk: int) -> Any:

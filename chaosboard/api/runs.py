@@ -53,7 +53,7 @@ class RunSummary(Schema):
     phase: str
     verdict: str | None
     impact: str | None = Field(
-        description="On users: unaffected, slower, errors or down. Null if not measured."
+        description="Impact on users: unaffected, slower, errors or down. Null if not measured."
     )
     ending: str | None
     headline: str
@@ -201,7 +201,7 @@ def halt_state(request: HttpRequest) -> Any:
 def halt(request: HttpRequest) -> Any:
     reason = body(request).get("reason", "")
     if not isinstance(reason, str):
-        raise BadInput([Problem("reason", "must be a text")])
+        raise BadInput([Problem("reason", "must be a string")])
     healed = services.halt(reason, request.user.get_username())
     return {"halted": services.halted(), "healed": healed}
 

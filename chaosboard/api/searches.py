@@ -13,7 +13,10 @@ from engine.errors import BadInput, Problem
 router = Router()
 SEARCH = request_schema(
     {
-        "experiment": {"type": "string", "description": "the name of the one with the faults to choose from"},
+        "experiment": {
+            "type": "string",
+            "description": "name of the experiment with the faults to choose from",
+        },
         "runs": {"type": "integer", "minimum": 1, "maximum": services.MAX_RUNS, "default": 20},
         "seed": {"type": "string", "description": "repeats the choices of an earlier search"},
     },
@@ -45,11 +48,13 @@ def begin(request: HttpRequest) -> Any:
         raise BadInput([Problem(unknown[0], "unknown key; there are: experiment, runs, seed")])
     experiment = Experiment.objects.filter(name=str(asked.get("experiment")), archived=False).first()
     if experiment is None:
-        raise BadInput([Problem("experiment", "Unknown experiment. Enter the name of one.")])
+        raise BadInput(
+            [Problem("experiment", "Unknown experiment. Enter the name of an existing experiment.")]
+        )
     runs, seed = asked.get("runs", 20), str(asked.get("seed") or "")
     return Status(201, services.begin(experiment, by=request.user, runs=runs, seed=seed))
 
 
-@router.get("/{int:pk}", response=SearchInfo, summary="How far a search is")
+@router.get("/{int:pk}", response=SearchInfo, summary="Get the progress of a search")
 def detail(request: HttpRequest, pk: int) -> Any:
     return get_object_or_404(Search, pk=pk)

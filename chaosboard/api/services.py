@@ -44,7 +44,11 @@ SERVICE = request_schema(
         "environment": TEXT,
         "description": TEXT,
         "depends_on": {"type": "array", "items": TEXT, "description": "names of services this one calls"},
-        "optional": {"type": "array", "items": TEXT, "description": "those that it should survive without"},
+        "optional": {
+            "type": "array",
+            "items": TEXT,
+            "description": "dependencies without which it should keep working",
+        },
         "connection": {
             **parameters_schema(Connection),
             "description": "connection settings: TLS, sign-in, path",
@@ -66,12 +70,12 @@ SERVICE = request_schema(
         },
         "incident_checks": {
             "type": "integer",
-            "description": "failed checks in a row that open an incident; as many good ones close it",
+            "description": "failed checks in a row that open an incident; as many successful checks close it",
         },
         "incident_nodes": {"type": "integer", "description": "nodes that must fail at once"},
         "certificate_days": {
             "type": "integer",
-            "description": "days before a TLS certificate expires, from which on there is a warning",
+            "description": "warn this many days before a TLS certificate expires",
         },
         "max_downtime": {
             "type": ["string", "number", "null"],
@@ -135,16 +139,16 @@ class Service(Schema):
     team: str
     paused: bool
     maintenance_until: datetime | None
-    connection: Annotated[Json, "connection settings; secrets are sealed"] = {}
+    connection: Annotated[Json, "connection settings; secrets are encrypted"] = {}
     selector: Json = {}
     leader: str | None
     optional: list[str] = []
-    journeys: Annotated[list[Json], "left out if it has none; secrets are sealed"] = []
+    journeys: Annotated[list[Json], "left out if it has none; secrets are encrypted"] = []
     entry: Annotated[str, "where clients connect; left out if they connect to the nodes"] = ""
     logs: Annotated[bool | list[str], "more log files, or false; left out by default"] = True
-    entry_error: Annotated[str | None, "of its last check: empty after a good one, null before the first"] = (
-        None
-    )
+    entry_error: Annotated[
+        str | None, "error of its last check: empty after a successful check, null before the first"
+    ] = None
 
 
 class Services(Listed):

@@ -13,7 +13,9 @@ from engine.host import standing
 def own() -> containers.Attrs:
     """Raises CannotStart with the flag that is missing, and EngineError where the engine fails."""
     if not (id := containers.own_id()):
-        raise CannotStart("This command is for a container of chaosboard's image. Use `chaosboard up` here.")
+        raise CannotStart(
+            "This command only works inside the chaosboard container. Use `chaosboard up` here."
+        )
     engine = urlsplit(containers.usual_engine())
     if engine.scheme == "unix" and not os.path.exists(engine.path):
         raise CannotStart(f"Docker's socket is not mounted. Add -v /var/run/docker.sock:{engine.path}.")
@@ -23,10 +25,10 @@ def own() -> containers.Attrs:
         attrs = containers.inspect(api, id)
     if attrs is None:
         raise CannotStart(
-            "The socket is that of another engine. Mount that of the engine that runs chaosboard."
+            "The mounted socket belongs to another Docker engine. Mount the socket of the engine that runs chaosboard."
         )
     if not any(STATE.is_relative_to(path) for path in _mounted(attrs)):
-        raise CannotStart(f"No volume keeps what is needed to roll back faults. Add -v chaosboard:{STATE}.")
+        raise CannotStart(f"chaosboard needs a volume to store its rollback data. Add -v chaosboard:{STATE}.")
     return attrs
 
 

@@ -43,7 +43,7 @@ Connect = Callable[[Context], httpx.AsyncClient]
 Search = Annotated[str, Field(description="part of a name; empty for all")]
 Document = Annotated[str, Field(description="an experiment as YAML")]
 Id = Annotated[int, Field(description="the id in the list")]
-Confirm = Annotated[str, Field(description="the environment's name, where it asks for it")]
+Confirm = Annotated[str, Field(description="the environment's name, if it requires confirmation")]
 Only = Annotated[tuple[str, ...], Field(description="services, questions or steps; all if empty")]
 
 
@@ -148,7 +148,7 @@ def _add_assessments(mcp: MCPServer, ask: Callable[..., Awaitable[dict[str, Any]
         confirm: Confirm = "",
         fail_on: Annotated[str, Field(description="findings, or defects to let risks pass")] = "findings",
         quick: Annotated[
-            bool, Field(description="only the most telling questions, in about 3 minutes")
+            bool, Field(description="only the most important questions, in about 3 minutes")
         ] = False,
     ) -> dict[str, Any]:
         """Starts an assessment, which injects faults into a real system for minutes. Show the user its plan first."""

@@ -179,7 +179,7 @@ class Board:
             return
         self.say(f"chaosboard is running at {self.url} (started in {time.monotonic() - self.began:.1f} s)")
         if linked != self.url and not environment.text("CHAOSBOARD_URL"):
-            self.say(f"Links in messages lead to {linked}. Set CHAOSBOARD_URL for another address.")
+            self.say(f"Links in notifications point to {linked}. Set CHAOSBOARD_URL for another address.")
         if password:
             self.say(f"Sign in: admin / {password} (shown once)")
         self.say("Press Ctrl-C to roll back all faults and stop.")

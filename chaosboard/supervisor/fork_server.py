@@ -53,7 +53,7 @@ def main() -> None:
         # A part copies each page that it writes to: by a search for garbage, or by filling the gaps that one left.
         gc.freeze()
     if threading.active_count() > 1:
-        sys.exit("Can't fork the parts: a module started a thread, which they would lack.")
+        sys.exit("Can't fork chaosboard's processes: a module has already started a thread.")
     with socket.socket(fileno=os.dup(0)) as supervisor, open(os.devnull, encoding="utf-8") as nothing:
         os.dup2(nothing.fileno(), 0)
         argv = _serve(supervisor)

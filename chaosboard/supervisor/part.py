@@ -108,8 +108,8 @@ class Keeper:
         self.failures = self.failures + 1 if lived < MIN_UPTIME else 1
         if self.failures >= MAX_FAILURES:
             raise GivenUp(
-                f"{self.part.name} {how}, {MAX_FAILURES} times in a row. It said last:\n"
-                f"    {last_line(self._output())}\n  All of it is in {self.log}"
+                f"{self.part.name} {how}, {MAX_FAILURES} times in a row. "
+                f"Its last output:\n    {last_line(self._output())}\n  The full log is in {self.log}"
             )
         wait = 0.5 * 2 ** (self.failures - 1)
         self.due = now + wait

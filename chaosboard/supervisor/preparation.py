@@ -69,9 +69,9 @@ def take_lock(state: Path, url: str, *, shared: bool = False) -> IO[str]:
     if isinstance(holder, str):
         other = _parse(holder)
         raise CannotStart(
-            f"chaosboard is already running in {state}: {other.get('url', 'starting')} "
-            f"(pid {other.get('pid', 'unknown')}). Stop it where it runs, "
-            f"or set another CHAOSBOARD_STATE= and {PORT}."
+            f"chaosboard is already running in {state}: "
+            f"{other.get('url', 'starting')} (pid {other.get('pid', 'unknown')}). "
+            f"Stop that process, or set another CHAOSBOARD_STATE= and {PORT}."
         )
     return holder
 
@@ -90,7 +90,9 @@ def check_port(host: str, port: int) -> None:
     try:
         socket.getaddrinfo(host, port)
     except OSError:
-        raise CannotStart(f"{HOST}{host} is not an address of this machine. Use one that is.") from None
+        raise CannotStart(
+            f"{HOST}{host} is not an address of this machine. Use a local address, such as 127.0.0.1."
+        ) from None
     if not ports.free(port, host):
         by = ports.holder(port)
         held = f"is in use by {by}" if by else "is in use or not allowed"
@@ -125,14 +127,14 @@ def allowed_hosts(host: str) -> str:
 def clear_leftovers(state: Path, home: Path) -> list[str]:
     """Rolls back faults and stops processes that a killed supervisor left. Returns the messages about it."""
     healed, problem = heal(state, home)
-    lines = [f"{count(healed, 'fault')} of an earlier start rolled back."] if healed else []
+    lines = [f"{count(healed, 'fault')} from an earlier start rolled back."] if healed else []
     lines += [problem] if problem else []
     left = links.others(processes.marked(state), state)
     if left:
         names = sorted({processes.part(p) or p.name() for p in left if processes.alive(p)})
         stuck = processes.stop(left)
         lines.append(
-            f"Stopped {len(left)} process{'' if len(left) == 1 else 'es'} of an earlier start: {', '.join(names)}."
+            f"Stopped {len(left)} process{'' if len(left) == 1 else 'es'} from an earlier start: {', '.join(names)}."
         )
         lines += [f"Can't stop {ports.describe(p.pid)}. Stop it manually." for p in stuck]
     return lines

@@ -18,7 +18,7 @@ def read(given: object) -> dict[str, str]:
         raise ValueError(f"Invalid labels. {_EXAMPLE}")
     for name, value in pairs.items():
         if isinstance(value, bool | list | dict | None) or not str(value):
-            raise ValueError(f"The label {name} needs a text as its value. Put it in quotes.")
+            raise ValueError(f"The label {name} needs a string value. Put the value in quotes.")
         if max(len(str(name)), len(str(value))) > MAX_LENGTH or not f"{name}{value}".isprintable():
             raise ValueError(f"A label must have at most {MAX_LENGTH} printable characters. Shorten it.")
     return {str(name): str(value) for name, value in pairs.items()}
@@ -31,7 +31,7 @@ def _pairs(line: str) -> dict[str, str]:
     while rest:
         if not (pair := _PAIR.match(rest)):
             raise ValueError(
-                f"Can't read {rest!r}: only = compares a label, and straight quotes must enclose a whole value. {_EXAMPLE}"
+                f"Can't read {rest!r}: only = is supported, and a quoted value needs straight quotes at both ends. {_EXAMPLE}"
             )
         name, value = pair.groups()
         pairs[name], rest = _unquoted(value), rest[pair.end() :]

@@ -75,9 +75,9 @@ class Routing:
             return any(time_intervals.contains(each, at) for each in self._intervals[name])
 
         if name := next(filter(is_now, route.get("mute_time_intervals", ())), ""):
-            return f"The time interval “{name}” mutes its route."
+            return f"The time interval “{name}” mutes the alert's route."
         if (active := route.get("active_time_intervals")) and not any(map(is_now, active)):
-            return f"Its route is active only in the time interval “{'” or “'.join(active)}”."
+            return f"The alert's route is active only in the time interval “{'” or “'.join(active)}”."
         return ""
 
 

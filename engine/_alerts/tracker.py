@@ -15,9 +15,9 @@ from engine._alerts.routing import Route
 
 MAX_REQUEST = 10.0  # seconds after the due time in which a request is still taken for this alert's
 BEST_FIRST = (delivery.SENT, delivery.DUE, delivery.UNCONFIRMED, *delivery.NOT_SENT)
-NO_ROUTES = "chaosboard can't read its routes in Alertmanager's configuration."
+NO_ROUTES = "chaosboard can't read the alert's routes in Alertmanager's configuration."
 NO_COUNTERS = "Alertmanager runs as a cluster, or does not show its metrics."
-SHARED_COUNTER = "Alertmanager counts its notifications together with others."
+SHARED_COUNTER = "Alertmanager's metrics don't separate this alert's notifications from others."
 
 
 @dataclass
@@ -67,7 +67,12 @@ class Tracker:
         """The best outcome among its routes. Call it after each answer; `is_last` says that none will follow."""
         now, receivers = self._now, tuple(alert.get("receivers", ()))
         if now.routing and receivers and now.routing.silent.issuperset(receivers):
-            return Delivery(delivery.UNROUTED, now.at, receivers, "No integration there notifies a person.")
+            return Delivery(
+                delivery.UNROUTED,
+                now.at,
+                receivers,
+                "The receiver has no integration that notifies a person.",
+            )
         routes = [route for route in self._routes_of(alert) if route.group in self._groups]
         outcomes = [self._on(route, alert, is_last) for route in routes if route.tells_someone]
         if not outcomes:
@@ -92,9 +97,9 @@ class Tracker:
         group, now = self._groups[route.group], self._now.at
         if group.created == now or now < group.earliest:
             earliest = min(group.earliest, self._first_turn(alert, route)[0])
-            delay = f"Its route has a group_wait of {text.limit(route.group_wait, 'duration')}."
+            delay = f"The alert's route has a group_wait of {text.limit(route.group_wait, 'duration')}."
             return _Notification(earliest, group.latest, delay if route.group_wait else "")
-        delay = f"It joined a group with a group_interval of {text.limit(route.group_interval, 'duration')}."
+        delay = f"The alert joined a group with a group_interval of {text.limit(route.group_interval, 'duration')}."
         latest = max(group.latest, now + route.group_interval)
         return _Notification(self._before.asked, latest, delay, own_from=now)
 
@@ -120,7 +125,7 @@ class Tracker:
                 delivery.FAILED,
                 now.at,
                 to,
-                f"Requests of the type {' or '.join(sorted(route.integrations))} failed.",
+                f"Requests to the {' or '.join(sorted(route.integrations))} integration failed.",
             )
         return Delivery(delivery.WAITING if is_listed else delivery.ENDED, now.at, to, own.delay)
 

@@ -66,7 +66,7 @@ def record(arguments: Namespace) -> int:
         None if har and not arguments.output else _writable(arguments.output or OUTPUT, force=arguments.force)
     )
     if har and output and har.resolve() == output.resolve():
-        raise BadInput([Problem("--har", "Use another file than for -o.")])
+        raise BadInput([Problem("--har", "Use different files for --har and -o.")])
     words = arguments.words or []
     command = words[1:] if words[:1] == ["--"] else words
     if command:
@@ -80,7 +80,7 @@ def record(arguments: Namespace) -> int:
     recording = json.dumps(data)
     if har:
         _write(har, recording, force=arguments.force, is_private=True)
-        _say(f"Saved {har}. It has your passwords and cookies in clear text.")
+        _say(f"Saved {har}. It contains your passwords and cookies in clear text.")
     if not output:
         return READY
     if command:
@@ -112,14 +112,14 @@ def _suggested(recording: Json, service: Target, stores: Sequence[Target]) -> li
         return journeys
     raise Refused(
         "The tests have no request that a journey can repeat.",
-        "Run a test that creates or reads something, and passes.",
+        "Run a passing test that creates or reads something.",
     )
 
 
 def _check(paste: Paste, service: Target, stores: Sequence[Target]) -> None:
     """Refuses a journey that has blanks or exceeds a limit, before anything is sent."""
     too_long = Refused(
-        f"The file has {count(len(paste.calls), 'request')}, and a journey has at most {MAX_REQUESTS} steps.",
+        f"The file has {count(len(paste.calls), 'request')}, but a journey can have at most {MAX_REQUESTS} steps.",
         "Keep only the login and one action.",
     )
     if sum(Draft(call).writes for call in paste.calls) > 2 * MAX_REQUESTS:  # a proposal would take long
@@ -170,7 +170,7 @@ def _write_cluster(url: str, output: Path, *, force: bool) -> int:
     if not (found.main and found.main.answers):
         if found.main and found.main.missing:
             needed = f"{found.main.service.name} needs its {join(found.main.missing)}."
-            raise Refused(needed, "Enter a URL with the login.")
+            raise Refused(needed, "Enter a URL that includes the user and password.")
         raise Unreachable(" ".join(notes) or "The service is not responding.", "Check the address.")
     services = [found.main, *(one for one in found.services if one is not found.main)]
     for one in services:
@@ -211,7 +211,7 @@ def _write_file(
         journeys, behind = proving.prove(page, recorded, stores, _tell)
     else:
         visited, behind = survey.play(page, None, stores, survey.learning(page.service, stores), _tell)
-        why = "It was not played."
+        why = "The journey was not replayed."
         journeys = [(survey.unplayed(one.paste, page.service, stores, why), one.source) for one in recorded]
         journeys = proving.named(journeys[: choice.MAX_JOURNEYS]) or [(visited, "")]
     behind.outside |= {each.service.name: list(each.elsewhere) for each in cluster.services if each.elsewhere}
@@ -224,7 +224,7 @@ def _write_file(
     _note(behind.advice)
     if error := journeys[0][0].error:
         _say(f"Wrote {file}. Check its journey before you assess it.")
-        print(f"error: The journey is not proved. {error}", file=sys.stderr)
+        print(f"error: The journey could not be verified. {error}", file=sys.stderr)
         return NOT_PLAYED if is_declined else FAILED
     _say(f"Wrote {file}. Next: {ENGINE} assess {file}")
     return READY
@@ -235,12 +235,12 @@ def _is_allowed(pastes: Sequence[Paste], *, ask: bool) -> bool:
     calls = [call for paste in pastes for call in paste.calls]
     changing = [call for call in calls if call.changes_data]
     if pastes[1:]:
-        _say(f"The tests suggest {len(pastes)} journeys. Each is played at least twice.")
+        _say(f"The tests suggest {len(pastes)} journeys. Each is replayed at least twice.")
     else:
-        _say(f"The journey has {count(len(calls), 'request')}, and is played at least twice.")
+        _say(f"The journey has {count(len(calls), 'request')}, and is replayed at least twice.")
     if not changing:
         return True
-    _say("These change data, which chaosboard does not remove:")
+    _say("These requests change data, and chaosboard does not clean up afterwards:")
     _say("\n".join(f"  {line}" for line in dict.fromkeys(map(survey.line_of, changing))))
     try:
         return not ask or input("Send them? [y/N] ").strip().lower() in ("y", "yes")
@@ -261,11 +261,11 @@ def _report(journeys: Sequence[Played], behind: Behind) -> None:
     if not behind.outside and not behind.services[0].depends_on:
         _say(f"No calls from {behind.services[0].name} to other services were seen.")
     if any(map(survey.needs_login, behind.services)):
-        _say("To give a store its login, add --store URL or edit the file.")
+        _say("To let chaosboard log in to a data store, add --store URL or edit the file.")
     for journey in (played.journey for played in journeys if played.journey and not played.error):
         effects = [effect["name"] for effect in journey.get("effects", ())]
         steps = count(len(journey["steps"]), "step")
-        _say(f"Journey {journey['name']} works: {steps}, effects: {join(effects) if effects else 'none'}")
+        _say(f"Journey {journey['name']} works: {steps}, data checks: {join(effects) if effects else 'none'}")
 
 
 def _note(notes: Iterable[str]) -> None:
@@ -283,7 +283,7 @@ def _say(text: str) -> None:
 
 def _writable(file: Path, *, force: bool) -> Path:
     if file.is_dir():
-        raise Refused(f"{file} is a folder.", "Name a file in it.")
+        raise Refused(f"{file} is a folder.", "Enter the path of a file instead.")
     if os.path.lexists(file) and not force:
         raise Refused(f"{file} exists already.", "Name another file, or add --force.")
     if not os.access(file if file.exists() else file.parent, os.W_OK):

@@ -44,7 +44,9 @@ def find(service: Target, *, may_look_around: bool, trusts_path: bool = False) -
     notes: tuple[str, ...] = ()
     if service.connection.tls and is_local(service.nodes[0].host) and _has_unknown_certificate(service):
         service = with_connection(service, verify=False)
-        notes = (f"The certificate of {service.name} is not trusted, and is not checked.",)
+        notes = (
+            f"The certificate of {service.name} is not trusted, so certificate verification is turned off.",
+        )
     given = revealed_path(service.connection.path) or "/"
     path, answer = _follow(service, given)
     status = answer.status or 0
@@ -105,7 +107,7 @@ def _of_health_page(
 ) -> FrontPage:
     best = pages[0]
     if others := [page["path"] for page in pages[1:] if page.get("port") == best.get("port")]:
-        notes += (f"{service.name} is checked at {best['path']}. For `path`, it also offers {join(others)}.",)
+        notes += (f"{service.name} is checked at {best['path']}. You can also set `path` to {join(others)}.",)
     is_health = status >= 300 and "port" not in best
     request = _request(best["path"] if is_health else path)
     is_good = is_health or status < 300

@@ -51,7 +51,7 @@ def _add_shared(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="URL",
-        help="a store with its login, in which to look for effects; can be repeated",
+        help="a data store with its login, in which to look for the journey's data; can be repeated",
     )
     add("-y", "--yes", action="store_true", help="don't ask in a terminal before requests that change data")
     add("--force", action="store_true", help="overwrite existing files")

@@ -129,7 +129,7 @@ class Passes:
     def _hidden_error(self, journey: Journey, i: int, status: int, sent: Sequence[Sent], user: User) -> str:
         request, context = journey.requests[i], Player(journey, self.services).context
         error = Reason(
-            f"{request.line}: the answer has status {status}, but reports an error", Cause.HIDDEN_ERROR
+            f"{request.line}: the response has status {status}, but reports an error", Cause.HIDDEN_ERROR
         )
         answer = next((one.answer for one in reversed(sent) if one.request is request), None)
         if answer is None or not context.sites.quotable:

@@ -258,7 +258,7 @@ class _Replay:
         users = max(self.document.get("users", 0), SEPARATE_USERS)
         self.document |= {"users": users, "rate": "1/s"}
         why = "Simultaneous journeys of one user disturb each other, as in a shared cart."
-        self.notes.append(Problem("", f"{why} The journey now has {users} users, and the rate 1/s."))
+        self.notes.append(Problem("", f"{why} The journey now has {users} users and a rate of 1/s."))
         return ""
 
     async def _adopt_if_overlap_works(self, changes: list[tuple[Script, list[Problem]]]) -> bool:

@@ -172,7 +172,9 @@ def _lacking(services: Sequence[Target]) -> list[str]:
             f"Without a login, only the port of {join(locked)} is checked, and its data is not read."
         )
     if idle := [each.name for each in services if not all(node.control for node in each.nodes)]:
-        notes.append(f"No process or container of {join(idle)} was found, so its nodes get no fault.")
+        notes.append(
+            f"No process or container of {join(idle)} was found, so faults can't be injected into its nodes."
+        )
     return notes
 
 

@@ -25,7 +25,7 @@ def _lines(journeys: Sequence[tuple[Played, str]], behind: Behind, file: str) ->
     yield _comment(f"Run: chaosboard assess {file}")
     if credentials.SEALED in json.dumps([documents, *(each.to_dict() for each in behind.services)]):
         yield _comment(
-            "A sealed: value opens only on this host, for this user. Elsewhere, write env:NAME instead."
+            "Only this user on this host can decrypt a sealed: value. Elsewhere, write env:NAME instead."
         )
     yield _block({"target": entry.name})
     yield "fail_on: defects  # risks, such as a single node, pass\n\ntargets:\n"
@@ -46,7 +46,8 @@ def _service(service: Target, outside: list[str], *, is_entry: bool) -> Iterator
     yield _block({"kind": service.kind}, 4)
     if needs_login(service):
         yield _comment(
-            "Replace port_only by user, password and database for full checks, and to read effects.", 4
+            "Replace port_only with user, password and database to enable full health checks and data checks.",
+            4,
         )
     if "connection" in described:
         yield _entry("connection", described["connection"], 4)

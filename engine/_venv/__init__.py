@@ -71,7 +71,7 @@ def is_small_image() -> bool:
 def obstacle(package: str) -> str:
     """Why `provide` would not install the package now, as a sentence; "" if it would."""
     if is_small_image():
-        return "The small image goes without it."
+        return "The small image does not include it."
     if not is_own():
         return "chaosboard installs packages only into the .venv that `make` creates in a clone."
     if package != MANUAL and package not in pinned():
@@ -98,7 +98,7 @@ def _attempt(package: str, label: str, is_there: Callable[[], object]) -> str:
     why, error = "", _install(package)
     importlib.invalidate_caches()
     if error or not is_there():
-        why = f"Installing it failed: {(error or 'it is still missing').rstrip('.')}."
+        why = f"The installation failed: {(error or 'it is still missing').rstrip('.')}."
         say(why)
     _attempts[package] = time.monotonic(), why
     return why

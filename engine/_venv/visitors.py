@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 PATIENCE = 20.0  # seconds that a request waits for all its installs; proxies give up after a minute
 MAX_WAITING = 4  # requests, so that most of the dashboard's threads stay free
-SIGN_IN = "Only a signed-in user can install it."
-IN_PROGRESS = "It is being installed. Try again in a minute."
+SIGN_IN = "Only a signed-in user can install this package."
+IN_PROGRESS = "The package is being installed. Try again in a minute."
 
 
 @dataclass

@@ -30,8 +30,8 @@ _FIXES = {
     r"NoSuch(Bucket|Key)|UNKNOWN_TOPIC|UnknownTopic|NOT_FOUND|index_not_found|(?i:no such (table|index)"
     r"|\b(relation|table|topic|queue|stream|consumer|subscription|bucket|index|collection|lease)\b.{0,80}"
     r"(not found|does ?n[o']t exist))": (
-        "Make {service} create again what {dependency} reports as missing, also after a reconnect. Or make "
-        "{dependency} store it durably."
+        "Make {service} re-create whatever {dependency} reports as missing, including after a reconnect. "
+        "Or make {dependency} store it durably."
     ),
 }
 

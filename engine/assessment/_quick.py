@@ -7,7 +7,7 @@ from engine.assessment.plan_parts import CONTINUE, NotTested, Step
 
 TIME_LIMIT = 180.0  # seconds
 PLANNED = 160.0  # seconds; the rest is for faults that take longer than usual
-LEFT_OUT = "A quick assessment ends before these faults."
+LEFT_OUT = "A quick assessment does not include these faults."
 REMEDY = "Run the full assessment."
 
 

@@ -283,7 +283,7 @@ def _still_open(finding: Finding, report: Report) -> NotTested | None:
     elif finding.step in report.tested:
         why, remedy = (
             "no run could rule it out",
-            "Keep the journey, the effect and the fault duration that showed it.",
+            "Use the same journey, data check and fault duration that produced the finding.",
         )
     else:
         return None
@@ -311,7 +311,7 @@ def _newly_hard(report: Report, cell: Cell, answer: Answer) -> Finding:
         cell.service,
         cell.dependency,
         cell.journey,
-        f"{text.share(failed)} of the requests of journey {cell.journey} failed {when}, and none in the baseline.",
+        f"{text.share(failed)} of the requests of journey {cell.journey} failed {when}, but none failed in the baseline.",
         answer.run,
         key=key(kinds.HARD_DEPENDENCY, cell.service, cell.dependency),
         step=answer.step,

@@ -28,7 +28,7 @@ ENDINGS = ("finished", "failed")  # of a run that nothing has stopped
 OUT_OF_TIME = "The quick assessment ran out of time."
 PREFLIGHT = 2.0  # seconds of a run that its duration leaves out
 FIRST_CHECKS = 2  # of an application that has not worked yet
-_UNFINISHED_SEARCH = "A search is not finished."
+_UNFINISHED_SEARCH = "The search for the tipping point is not finished."
 
 
 @dataclass(frozen=True)
@@ -58,7 +58,11 @@ def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) 
     if pacing.obstacle:
         return Action(DONE, text=" ".join(pacing.obstacle))
     if control := pacing.control():
-        return Action(RUN, control, "The same load without a fault, to tell a rate limit from load shedding.")
+        return Action(
+            RUN,
+            control,
+            "Runs the same load without a fault, to distinguish a rate limit from load shedding.",
+        )
     if check := pacing.capacity_check():
         return Action(RUN, check, f"Measures the capacity again: {pacing.slowed}.")
     action = _at_any_load(plan, record)
@@ -122,11 +126,11 @@ def _upcoming(plan: Plan, record: Record) -> Action:
     for key in reading.doubted(plan, record.tries):
         with suppress(KeyError):  # a quick plan may lack the hang that confirms a held call
             if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
-                return Action(RUN, step, "Again, to confirm a surprising result.")
+                return Action(RUN, step, "Repeats the test to confirm a surprising result.")
     if unproven := _unproven(plan, record):
         return Action(RUN, unproven, "Again, to rule out luck.")
     if (calls := _undecided_calls(plan, record)) and (plan.has_baseline or not _has_defect(plan, record)):
-        return Action(RUN, calls, "The single calls that have no result yet.")
+        return Action(RUN, calls, "Tests the single calls that have no result yet.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)
 
 

@@ -201,7 +201,7 @@ class Record:
             return self.pacing.obstacle
         if service := self._unstartable(step, question):
             return (
-                f"{self.failed_starts[service]} So no further fault ends a node of {service}.",
+                f"{self.failed_starts[service]} The assessment will not kill or stop any more nodes of {service}.",
                 "Check how the node starts, or set its restart_command. Then assess again.",
             )
         if self.timeouts.waits(step, question):
@@ -220,5 +220,6 @@ class Record:
         if is_used or not paths.service(self.pacing.plan, step.dependency).has_socket:
             return remedy
         return (
-            f"{remedy} If one does, its calls likely take a Unix socket. Try that journey, and assess again."
+            f"{remedy} If a journey already uses it, the calls probably go through a Unix socket. "
+            "Try that journey, and assess again."
         )

@@ -9,7 +9,7 @@ from engine.assessment.questions import Trait, lost_responses
 from engine.judge._journey_words import Fate, Writes, described
 from engine.verdict import Verdict
 
-CHECK_THE_EFFECT = "Check that each request saves its own entry, and that the effect finds it."
+CHECK_THE_EFFECT = "Check that each request saves its own entry, and that the data check finds it."
 _REMEDIES = {Fate.LOST_WITHOUT_FAULT: CHECK_THE_EFFECT, Fate.QUEUED: "Lower the rate."}
 
 
@@ -22,7 +22,7 @@ def too_few_passes(seen: Observation, journeys: Sequence[Seen]) -> str:
     if not few:
         return ""
     passes = few[0].under.passes
-    return f"Duplicates: the fault met {passes} of the {enough} requests of journey {few[0].name} that rule them out"
+    return f"Duplicates: the fault hit {passes} of the {enough} requests of journey {few[0].name} needed to rule them out"
 
 
 def unread(seen: Observation) -> str:
@@ -32,7 +32,7 @@ def unread(seen: Observation) -> str:
     if uncounted[0].fate in _REMEDIES:
         return uncounted[0].sentence
     names = [e.name for j in seen.journeys for e in j.whole.effects if e.verdict is Verdict.UNKNOWN]
-    return f"Effect {text.join(list(dict.fromkeys(names)))} could not be read to the end"
+    return f"Data check {text.join(list(dict.fromkeys(names)))} could not read all the data"
 
 
 def remedy_for_unread(observation: Observation) -> str:

@@ -48,7 +48,7 @@ def _state(finding: Finding) -> str:
 
 
 def _details(finding: Finding) -> list[str]:
-    marks = [f"Marks: {', '.join(finding.marks)}"] if finding.marks else []
+    marks = [f"Test IDs: {', '.join(finding.marks)}"] if finding.marks else []
     lines = [*_explanation(finding), *code_lines(finding), f"{finding.fix_label}: {finding.fix}", *marks]
     for excerpt in finding.evidence:
         lines += [

@@ -63,5 +63,5 @@ def _part(steps: Sequence[Step], key: str, services: list[str]) -> Step:
         return Plan("", tuple(steps)).step(key.removesuffix(PART))  # `web#` is a step, and `web` a service
     except KeyError:
         known = dict.fromkeys([*services, *REGISTRY.names(), *(step.key for step in steps)])
-        why = f"{key!r} is no service, question or step; {suggest(key, known)}"
+        why = f"{key!r} is not a service, question or step; {suggest(key, known)}"
         raise BadInput([Problem("only", why)]) from None

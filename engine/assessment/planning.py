@@ -78,7 +78,12 @@ def plan(
     """
     if options.quick and options.tipping_point:
         raise BadInput(
-            [Problem("quick", "The tipping point takes longer than 3 minutes. Choose one of the two.")]
+            [
+                Problem(
+                    "quick",
+                    "Finding the tipping point takes longer than the 3 minutes of a quick assessment. Choose one of the two.",
+                )
+            ]
         )
     sockets = _seen_calls.over_sockets(calls)
     scope = Scope(entry, services, journeys, {name for _, name in sockets})
@@ -157,12 +162,12 @@ def _lacking(scope: Scope, *, has_calls: bool) -> list[NotTested]:
         reason = "No journey checks what it saves, so lost data won't be noticed."
         found.append(NotTested(name, name, "", reason, NO_EFFECTS, JOURNEY))
     if not (scope.entry.depends_on or has_calls):
-        remedy = "List what it calls in depends_on."
+        remedy = "List the services that it calls in depends_on."
         found.append(NotTested(name, name, "", f"{name} has no dependencies.", remedy, DEPENDENCY))
     for service in scope.services:
         for unknown in (other for other in service.depends_on if other not in scope.known):
             remedy = "Add it as a service, or name its host and port."
-            found.append(NotTested(service.name, unknown, "", f"{unknown} is no known service.", remedy))
+            found.append(NotTested(service.name, unknown, "", f"{unknown} is not a known service.", remedy))
     return found
 
 
@@ -374,7 +379,7 @@ class _Planner:
         if not by_login and not any(node.control or node.upstream for node in hit.nodes):
             raise Refused(
                 f"{hit.name} has no driver.",
-                "Give its nodes a driver, if they are yours to control.",
+                "If you manage this service, choose a driver for its nodes.",
                 fix=Fix("driver"),
             )
         experiment = destinations.bound(

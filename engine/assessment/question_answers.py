@@ -33,7 +33,7 @@ def answers(step: Step, result: Result) -> dict[str, str]:
     if result.traced_arrows and result.ending == "finished":  # the table lists its own gaps
         first = result.traced_arrows[0]
         is_part = len(result.traced_arrows) < len(step.questions) and not (first.stopped or first.continues)
-        return dict.fromkeys(faults, "The run had only a selection of the calls." if is_part else "")
+        return dict.fromkeys(faults, "The run tested only some of the calls." if is_part else "")
     if step.key == HELD_CALLS and result.ending == "finished":  # `hanging` asks what it leaves open
         cut = (f for f in result.faults if f.untested_cause == Cause.CUT_SHORT and not f.ended_by_restart)
         return dict.fromkeys(faults, next(map(_why_untested, cut), ""))
@@ -50,9 +50,9 @@ def _why_spoiled(step: Step, pulses: Sequence[Fault], result: Result) -> str:
         return f"The login was refused at {refusal.rstrip('.')}."
     start, end = pulses[0].injected_at, last.healing_at or last.healed_at or last.injected_at
     if (stop := first_stop(result)) and stop.injected_at < start:
-        return "An effect had stopped arriving after an earlier fault."
+        return "A data check had stopped finding new data after an earlier fault."
     if left_waiting(last, result):
-        return "Its jobs may still have waited when a later fault ended a process."
+        return "Jobs may still have been waiting when a later fault ended a process."
     later = [fault.injected_at for fault in result.faults if fault.injected_at > last.injected_at]
     for rejected in result.own_load.rejections if result.own_load else ():
         if not later or rejected.at < min(later):

@@ -47,7 +47,7 @@ class Finding(JsonObject):
     """One weakness, however many runs and journeys show it."""
 
     kind: Annotated[str, "such as no-timeout"]
-    service: Annotated[str, "whose code or setup must change"]
+    service: Annotated[str, "the service whose code or setup must change"]
     dependency: Annotated[str, "what got the fault; the same as `service` where its own node was killed"]
     journey: Annotated[str, "the one that suffered most; empty where no user noticed"]
     text: Annotated[str, "one sentence with the measurement"]
@@ -207,7 +207,7 @@ class KindState(JsonObject):
     kind: str
     state: Annotated[str, "found, clear or not-tested"]
     reason: Annotated[str, "why it was not tested"] = ""
-    scope: Annotated[str, "what a clear result covers, such as `for the effect stored`"] = ""
+    scope: Annotated[str, "what a clear result covers, such as `for the data check stored`"] = ""
     only_with: Annotated[
         tuple[str, ...], "the questions that did not show it, if others that might were skipped or unanswered"
     ] = ()

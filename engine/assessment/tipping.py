@@ -183,8 +183,8 @@ def not_tested(plan: Plan, tries: Sequence[Try]) -> Iterator[NotTested]:
             reason, remedy = "Not run yet", ""
         elif outcomes[-1]:
             reason = f"Loads above {_rate(max(recovered) * rate)}, at which journeys still recovered"
-            remedy = "Raise the rates of the journeys to try more."
+            remedy = "Raise the rates of the journeys to test higher loads."
         else:
             reason = f"Loads above {_rate(max(recovered, default=1.0) * rate)}, which were not steady before the stall"
-            remedy = "Add capacity to try more."
+            remedy = "Add capacity to test higher loads."
         yield NotTested(first.service, first.dependency, TIPPING_POINT, reason, remedy)

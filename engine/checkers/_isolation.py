@@ -92,7 +92,9 @@ class Transactional(Checker):
 
     level: str = param("serializable", help="Expected isolation level.", choices=tuple(FORBIDS))
     timeout: float = param(60.0, unit="duration", help="Time limit of the analysis.", least=0.001)
-    certify: bool = param(False, help="Prove the verdict by a replay or by trying all orders.")
+    certify: bool = param(
+        False, help="Confirm the verdict by replaying the transactions, or by trying every possible order."
+    )
 
     NAME: ClassVar[str]
     WRITES: ClassVar[str]  # the f of a step that writes
@@ -131,7 +133,7 @@ class Transactional(Checker):
         if missed := [
             cycle.name for cycle in all_cycles if not cycle.edges and cycle.name in forbidden_kinds
         ]:
-            why = f"so many cycles that not all of them could be looked at for {', '.join(missed)}{besides}"
+            why = f"too many cycles to check all of them for {', '.join(missed)}{besides}"
             return self._judgement(Verdict.UNKNOWN, why, [])
         return self._held(history, analysis, besides, deadline)
 
@@ -165,12 +167,12 @@ class Transactional(Checker):
     def _confirm(self, history: History, anomaly: Anomaly) -> str:
         """Tries every serial order of the transactions that the anomaly is about."""
         if self.level not in SERIAL:
-            return f"not by brute force: it tries serial orders, and {self.level} allows more"
+            return f"not confirmed by brute force, which tries serial orders, and {self.level} allows more"
         needed = self._steps(history.at(self._support(history, anomaly)))
         if len(needed) > MAX_BRUTE_FORCE:
-            return f"not by brute force: it does {MAX_BRUTE_FORCE} transactions, this needs {len(needed)}"
+            return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} transactions, and this needs {len(needed)}"
         if brute_force_order(self._spec(), needed) is not None:
-            return "not by brute force: the operations shown are not enough to rule out every order"
+            return "not confirmed by brute force: the operations shown are not enough to rule out every order"
         return "brute force tried every order"
 
     def _support(self, history: History, anomaly: Anomaly) -> list[int]:

@@ -20,7 +20,7 @@ class Bank(Checker):
 
     judges: ClassVar[tuple[str, ...]] = ("bank",)
 
-    total: int | None = param(None, help="Total of all accounts. Default: the total of most reads.")
+    total: int | None = param(None, help="Total of all accounts. Default: the total that most reads return.")
     negative: bool = param(False, help="Allow negative balances.")
 
     def check(self, history: History) -> Judgement:

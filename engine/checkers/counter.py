@@ -39,7 +39,7 @@ class Counter(Checker):
             findings += _KeyCheck(history, np.flatnonzero(c.key == key)).findings()
         number = count(int(reads.sum()), "read")
         if not findings:
-            headline = f"{number}, each a sum that there may have been"
+            headline = f"{number}, each with a possible total"
             return Judgement(NAME, Verdict.HELD, headline, EXPECTED, "0 wrong")
         wrong = len(findings)
         headline = f"{wrong:,} of {number} returned an impossible total"
@@ -129,7 +129,7 @@ class _KeyCheck:
                 {
                     "kind": "fallen",
                     **of_key(first.key),
-                    "why": f"{second.result} was read after {first.result}, and nothing was taken away",
+                    "why": f"{second.result} was read after {first.result}, although nothing was subtracted",
                     "operations": [shown(first), shown(second)],
                 }
             )

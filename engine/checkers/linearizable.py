@@ -43,7 +43,9 @@ class Linearizable(Checker):
 
     spec: str = param("register", help="Data model.", choices=tuple(SPECS.names()))
     timeout: float = param(60.0, unit="duration", help="Time limit of the analysis.", least=0.001)
-    certify: bool = param(False, help="Prove the verdict by a replay or by trying all orders.")
+    certify: bool = param(
+        False, help="Confirm the verdict by replaying the transactions, or by trying every possible order."
+    )
 
     def check(self, history: History) -> Judgement:
         deadline = time.monotonic() + self.timeout
@@ -252,7 +254,7 @@ def _why(core: Core) -> str:
 def _confirm(spec: Spec, core: Core) -> str:
     """Tries every order of a core, if it is small enough."""
     if len(core.steps) > MAX_BRUTE_FORCE:
-        return f"not by brute force: it does {MAX_BRUTE_FORCE} operations, this core has {len(core.steps)}"
+        return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} operations, and this needs {len(core.steps)}"
     if brute_force_order(spec, core.steps, core.starts) is not None:
         raise AssertionError("brute force finds an order for what was called impossible")
     return "brute force tried every order"

@@ -28,7 +28,7 @@ WHYS = {
     "unexpected": "it came out, and {0}",
     "duplicated": "it came out twice",
     "out of order": "it came out before the other, which went in first and {0}",
-    "not empty": "the queue was called empty, and was never so at that time",
+    "not empty": "the queue reported empty while it had items",
 }
 
 
@@ -45,7 +45,9 @@ class Queue(Checker):
     judges: ClassVar[tuple[str, ...]] = ("queue",)
 
     timeout: float = param(60.0, unit="duration", help="Time limit of the analysis.", least=0.001)
-    certify: bool = param(False, help="Prove the verdict by a replay or by trying all orders.")
+    certify: bool = param(
+        False, help="Confirm the verdict by replaying the transactions, or by trying every possible order."
+    )
 
     def check(self, history: History) -> Judgement:
         c = history.columns
@@ -76,7 +78,7 @@ class Queue(Checker):
             spec = SPECS.get(NAME)()
             core = steps(spec, ops)
             if finding["kind"] == "duplicated" or len(core) > MAX_BRUTE_FORCE:
-                finding["certified"] = "not by brute force: a part of the history is not enough"
+                finding["certified"] = "not confirmed by brute force: a part of the history is not enough"
             elif brute_force_order(spec, core) is None:
                 finding["certified"] = "brute force tried every order"
         return finding

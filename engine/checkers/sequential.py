@@ -35,9 +35,7 @@ from engine.verdict import CycleEdge, Finding, Judgement, Verdict
 
 NAME = "sequential"
 KIND = "not sequentially consistent"
-EXPECTED = (
-    "one order of all operations, in which each process has its own one after the other, explains all answers"
-)
+EXPECTED = "one order of all operations explains all answers, and keeps the order within each process"
 MAX_SHOWN = 200  # steps of a counterexample that could not be made smaller
 MAX_SHRINKING = 5.0  # s for making a counterexample small
 ATTEMPT = 0.5  # s for each search in a smaller part
@@ -55,7 +53,9 @@ class Sequential(Checker):
 
     spec: str = param("register", help="Data model.", choices=tuple(SPECS.names()))
     timeout: float = param(60.0, unit="duration", help="Time limit of the analysis.", least=0.001)
-    certify: bool = param(False, help="Prove the verdict by a replay or by trying all orders.")
+    certify: bool = param(
+        False, help="Confirm the verdict by replaying the transactions, or by trying every possible order."
+    )
 
     def check(self, history: History) -> Judgement:
         spec = SPECS.get(self.spec, "spec")()
@@ -174,7 +174,7 @@ class _Check:
 def _confirm(spec: Spec, core: list[Step]) -> str:
     """Tries every order of a core, if it is small enough."""
     if len(core) > MAX_BRUTE_FORCE:
-        return f"not by brute force: it does {MAX_BRUTE_FORCE} operations, this needs {len(core)}"
+        return f"not confirmed by brute force: its limit is {MAX_BRUTE_FORCE} operations, and this needs {len(core)}"
     if brute_force_interleaving(spec, core):
         raise AssertionError("brute force finds an order for what was called impossible")
     return "brute force tried every order"

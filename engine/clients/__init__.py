@@ -179,7 +179,7 @@ class Client(ABC):
         if use.read_from != "replicas":
             return ""
         if use.what == "queue" and not self.replicas:
-            return "A dequeue changes the queue, so a replica can't answer it. Use read_from: leader."
+            return "A dequeue changes the queue, so it can't be sent to a replica. Use read_from: leader."
         return self.replicas
 
 

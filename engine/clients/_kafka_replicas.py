@@ -52,11 +52,11 @@ class Replicas:
         with _connected(self.target.node(node)) as cluster:
             async with cluster.at(cluster.nodes[0]) as broker:
                 if not broker.serves_as_follower:
-                    raise Unsupported("a follower can be read only from Kafka 2.4 on")
+                    raise Unsupported("reading from a follower needs Kafka 2.4 or later")
         if node not in self.ids:
-            raise Failed("it does not tell which broker it is")
+            raise Failed("it does not report its broker ID")
         if self.ids[node] not in partition.in_sync:
-            raise Behind("it is not among the replicas in sync")
+            raise Behind("it is not an in-sync replica")
         with _connected(*self.target.nodes) as cluster:
             async with cluster.leader(partition, known) as leader:
                 # The high watermark would not do: with acks=1, acknowledged records may lie beyond it.

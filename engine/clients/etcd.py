@@ -308,7 +308,7 @@ def _parse(status: int, body: bytes) -> Json:
     except orjson.JSONDecodeError:
         data = None
     if not isinstance(data, dict):
-        raise Unknown(f"status {status}, and not the answer of an etcd member")
+        raise Unknown(f"status {status}, and not a response from an etcd member")
     if status != 200:
         message = str(data.get("message") or data.get("error"))
         sure = any(word in message for word in REFUSALS)

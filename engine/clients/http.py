@@ -17,7 +17,7 @@ class Http(DataRequests, Client):
 
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set"})
     replicas: ClassVar[str] = (
-        "over HTTP every node is asked alike; leave read_from at leader, and choose a placement"
+        "the HTTP client sends the same requests to every node; leave read_from at leader, and choose a placement"
     )
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
@@ -25,5 +25,8 @@ class Http(DataRequests, Client):
 
     def why_not_supported(self, use: DataSpec) -> str:
         if use.what == "cas-register" and not self.cas:
-            return "This workload needs the request cas, as in PUT /kv/{key}?cas={version}. Add it to the service."
+            return (
+                "This workload needs a compare-and-set request (cas), such as PUT /kv/{key}?cas={version}. "
+                "Add it to the service."
+            )
         return super().why_not_supported(use)

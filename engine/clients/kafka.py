@@ -32,7 +32,9 @@ class Kafka(Client):
     """
 
     acks: str = param(
-        "all", choices=("all", "1"), help="all: the replicas in sync acknowledge; 1: the leader alone."
+        "all",
+        choices=("all", "1"),
+        help="With all, every in-sync replica must acknowledge a write. With 1, only the leader must.",
     )
     replication_factor: int | None = param(
         None,
@@ -41,12 +43,14 @@ class Kafka(Client):
         most=99,
     )
     min_insync_replicas: int | None = param(
-        None, help="min.insync.replicas of the topic. Default: that of the cluster.", least=1, most=99
+        None, help="min.insync.replicas of the topic. Default: the cluster's setting.", least=1, most=99
     )
     unclean_election: bool | None = param(
-        None, help="unclean.leader.election.enable of the topic. Default: that of the cluster."
+        None, help="unclean.leader.election.enable of the topic. Default: the cluster's setting."
     )
-    keep: bool = param(False, help="Leave the topic after the run. A run on a later day deletes it.")
+    keep: bool = param(
+        False, help="Keep the test topic after the run. It is deleted by the first run on a later day."
+    )
     keeps: ClassVar[frozenset[str]] = frozenset({"queue", "set"})
     replicas: ClassVar[str] = "only the leader of a partition is read; remove read_from"
     redelivers: ClassVar[bool] = True

@@ -45,10 +45,16 @@ class Mariadb(SqlClient):
     """Rows in a table of their own in MariaDB, written to the primary, or to all nodes of a Galera cluster."""
 
     isolation: str = isolation_param("read-uncommitted", *LEVELS)
-    user: str = param("", help="User name. Default: that of the service's connection.")
-    password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
+    user: str = param("", help="User name. Default: the user of the service's connection.")
+    password: str = param(
+        "", secret=True, help="Password. Default: the password of the service's connection."
+    )
     database: str = param(
-        "", help="Existing database. Default: that of the service's connection, else test, else the only one."
+        "",
+        help=(
+            "An existing database. Default: "
+            "the database of the service's connection, then one named test, then the user's only database."
+        ),
     )
     libraries: ClassVar[tuple[str, ...]] = ("asyncmy",)
 

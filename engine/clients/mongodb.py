@@ -38,22 +38,31 @@ class Mongodb(Client):
     Bank, list-append and rw-register use transactions, which a standalone does not have.
     """
 
-    w: str = param("", help="Write concern: majority, a number of members, or the name of a custom one.")
+    w: str = param(
+        "", help="Write concern: majority, a number of members, or the name of a custom write concern."
+    )
     journal: bool | None = param(None, help="Acknowledge writes only after they are in the journal (j).")
     read_concern: str | None = param(
         None,
         choices=READ_CONCERNS,
-        help="Read concern. Transactions use snapshot, unless it is local or majority.",
+        help="Read concern. Transactions use snapshot, unless you choose local or majority.",
     )
     read_preference: str | None = param(
-        None, choices=READ_PREFERENCES, help="Members for reads outside of transactions. Default: primary."
+        None,
+        choices=READ_PREFERENCES,
+        help="Which members serve reads outside of transactions. Default: primary.",
     )
     isolation: str = param(
         "serializable",
         choices=("snapshot", "serializable"),
-        help="snapshot: MongoDB's own, which allows write skew; serializable: transactions also update what they read.",
+        help=(
+            "snapshot is MongoDB's own level, which allows write skew. "
+            "With serializable, transactions also update the documents that they read."
+        ),
     )
-    database: str = param("", help="Database. Default: that of the service's connection, or chaosboard.")
+    database: str = param(
+        "", help="Database. Default: the database of the service's connection, or chaosboard."
+    )
     keeps: ClassVar[frozenset[str]] = EVERYTHING
     libraries: ClassVar[tuple[str, ...]] = ("pymongo",)
 
@@ -88,7 +97,7 @@ class Mongodb(Client):
             return build(Mongodb, given | dump(self))
         except BadInput as error:
             raise Refused(
-                f"The options of the service's connection don't fit a workload: {error.problems[0].message}"
+                f"The options of the service's connection can't be used for a workload: {error.problems[0].message}"
             ) from None
 
     def _documents(self, target: Target, use: DataSpec) -> Documents:

@@ -45,9 +45,11 @@ TABLES = (
 class Postgres(SqlClient):
     """Rows in a table of their own in PostgreSQL, written to the primary."""
 
-    user: str = param("", help="User name. Default: that of the service's connection.")
-    password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
-    database: str = param("", help="Database. Default: that of the service's connection.")
+    user: str = param("", help="User name. Default: the user of the service's connection.")
+    password: str = param(
+        "", secret=True, help="Password. Default: the password of the service's connection."
+    )
+    database: str = param("", help="Database. Default: the database of the service's connection.")
     libraries: ClassVar[tuple[str, ...]] = ("psycopg",)
 
     def dialect(self) -> Dialect:

@@ -34,13 +34,13 @@ class Rabbitmq(Client):
         "quorum", choices=("quorum", "classic"), help="x-queue-type. A classic queue is on one node."
     )
     persistent: bool = param(
-        True, help="Publish with delivery_mode 2, else 1. Quorum queues store all messages."
+        True, help="Publish persistent messages (delivery_mode 2). Quorum queues always store their messages."
     )
     durable: bool = param(
         True, help="Declare a durable queue. RabbitMQ 4.3 refuses transient ones by default."
     )
     members: int | None = param(
-        None, help="Number of members of a quorum queue. Default: that of the broker.", least=1, most=99
+        None, help="Number of members of a quorum queue. Default: the broker's setting.", least=1, most=99
     )
     keeps: ClassVar[frozenset[str]] = frozenset({"queue"})
     replicas: ClassVar[str] = "only the leader of a queue delivers messages; remove read_from"

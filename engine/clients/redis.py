@@ -33,7 +33,11 @@ class Redis(Client):
 
     wait: int = param(0, help="Number of replicas that must confirm a write (WAIT).", least=0, most=16)
     wait_timeout: float = param(
-        1.0, unit="duration", help="Timeout of WAIT. After that the outcome is unknown.", least=0.001, most=60
+        1.0,
+        unit="duration",
+        help="Timeout of the WAIT command. If it expires, the outcome of the write is unknown.",
+        least=0.001,
+        most=60,
     )
     keeps: ClassVar[frozenset[str]] = EVERYTHING
 

@@ -114,7 +114,7 @@ def selector_of(target: Target) -> Selector | None:
         return None
     name, params = next(iter(target.selector.items()))
     if not (selector := REGISTRY.get(name, "selector").finder):
-        why = f"{name} finds no nodes. Use one of {', '.join(selectors())}, or list the nodes."
+        why = f"The {name} driver can't find nodes by itself. Use one of {', '.join(selectors())}, or list the nodes."
         raise BadInput([Problem("selector", why)])
     return build(selector, params, f"selector.{name}")
 
@@ -142,7 +142,7 @@ def find(target: Target) -> Target:
 def _with_addresses(found: tuple[Node, ...], selector: Selector) -> tuple[Node, ...]:
     """For a service that takes connections: a node that has no port is absent. Raises Refused without any port."""
     if getattr(selector, "port", "") is None:
-        raise Refused("The selector has no port.", f"Enter one, or use the type {WORKER}.")
+        raise Refused("The selector has no port.", f"Enter a port, or use the type {WORKER}.")
     return tuple(replace(node, address=nowhere(node.name)) if node.portless else node for node in found)
 
 
@@ -159,8 +159,8 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
         ways = [way for way in ways if INCOMING.isdisjoint(way)]
         if not ways:
             raise Refused(
-                f"{node.name} has no port, so no traffic comes in.",
-                "Choose its calls to another service instead.",
+                f"{node.name} has no port, so it has no incoming traffic.",
+                "Inject the fault into its calls to another service instead.",
             )
     for wanted in ways:
         for name, driver in drivers_of(node):
@@ -197,11 +197,11 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
     if ways[0] == (Network,) and (node.control or (Packets,) not in ways):
         return Refused(
             "This fault needs a proxy in front of the service.",
-            "Inject it into another service's calls to this one instead.",
+            "Inject the fault into the calls that another service makes to this service instead.",
         )
     if ways[0] == (Filter,):
         return Refused(
-            f"Can't block single ports of {node.name}, or answer in its place: that needs firewall rules on its host.",
+            f"Can't block single ports of {node.name}, or reject its traffic: that needs firewall rules on its host.",
             "Remove `ports` and `answer`.",
         )
     if kinds := sorted({kind for name in able for kind in REGISTRY.get(name).kinds}):

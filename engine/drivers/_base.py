@@ -198,7 +198,8 @@ class Driver:
         Raises EngineError where that can't be found out.
         """
         raise EngineError(
-            f"The {node.control} driver can't tell whether {node.name} runs.", "Give the node an address."
+            f"The {node.control} driver can't tell whether {node.name} is running.",
+            "Give the node an address.",
         )
 
     def works(self, node: Node, captured: Captured) -> ReadBack:
@@ -217,7 +218,7 @@ def control(node: Node) -> Driver | None:
     cls, place = REGISTRY.get(node.control, "driver"), f"driver.{node.control}"
     if cls.beside:
         nodes = f"the drivers {join(cls.beside)}" if all(cls.beside) else "nodes that have no driver"
-        why = f"This driver can't be chosen. It is included with {nodes}."
+        why = f"This driver can't be chosen. It is used automatically for {nodes}."
         raise BadInput([Problem(place, why)])
     return build(cls, node.control_params, place)
 

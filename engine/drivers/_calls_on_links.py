@@ -28,7 +28,10 @@ class OnLinks:
         if _also_calls_directly(pids, links, to):
             return None
         if any(upstream.startswith(UDP) for upstream in links.values()):
-            raise Refused(f"{to.name} is reached by UDP, and `to` is for TCP.", f"Make {to.name} the target.")
+            raise Refused(
+                f"{to.name} uses UDP, but `to` supports only TCP.",
+                f"Make {to.name} the target of the experiment.",
+            )
         refuse_beyond_links(to, hows)
         if any(how.get("hang") == "connect" for how in hows):
             _refuse_shared(to, links)
@@ -45,7 +48,7 @@ class OnLinks:
         return ""
 
     def act(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        raise TypeError("The link proxy needs no actor.")
+        raise TypeError("The link proxy does not use a helper process.")
 
     def order(self, node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
         answers = []
@@ -73,15 +76,18 @@ def refuse_beyond_links(to: Destination, hows: Sequence[LinkDisturbance]) -> Non
     for how in hows:
         if "until_lookup" in how:
             raise Refused(
-                f"Can't move {to.name}: neither a link nor exec sees the lookups.",
-                "Call it directly, and run chaosboard as root.",
+                f"Can't move {to.name} to a new address: the link proxy and `exec` can't intercept DNS lookups.",
+                "Let the caller connect directly, without the link proxy or `exec`, and run chaosboard as root.",
             )
         if "answer" in how:
-            raise Refused("A link can't answer blocked calls.", "Remove `answer`, or use the fault reset.")
+            raise Refused(
+                "The link proxy can only drop blocked calls, not reject them.",
+                "Remove `answer`, or use the fault reset.",
+            )
         if "fail_lookups" in how:
             raise Refused(
-                f"Can't fail the lookups of {to.name}: neither a link nor exec sees them.",
-                "Call it directly, and run chaosboard as root.",
+                f"Can't make DNS lookups of {to.name} fail: the link proxy and `exec` can't intercept them.",
+                "Let the caller connect directly, without the link proxy or `exec`, and run chaosboard as root.",
             )
         if why := Link().why_not_disturb(Node(to.name, ""), how):
             raise Refused(why)
@@ -92,7 +98,7 @@ def _refuse_shared(to: Destination, links: dict[str, str]) -> None:
     for listen in links:
         if not is_loopback(split_address(listen)[0]):
             raise Refused(
-                f"Can't hold one caller's handshakes to {to.name}: other hosts may use its link {listen}.",
+                f"Can't block new connections to {to.name} for only one caller: other hosts may use its link {listen}.",
                 "Give the link a loopback address, or start the caller with exec.",
             )
 

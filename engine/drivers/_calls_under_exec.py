@@ -24,7 +24,9 @@ class UnderExec:
             return None
         refuse_beyond_links(to, hows)
         if not any(map(_is_known, to.addresses)):
-            raise Refused(f"Can't disturb calls to {to.name}: its host is not known.", "Check its name.")
+            raise Refused(
+                f"Can't inject faults into calls to {to.name}: its host is not known.", "Check its name."
+            )
         relays.call(place["relay"]["pid"], {"do": "read"})
         return {**place, "addresses": list(to.addresses)}
 
@@ -32,7 +34,7 @@ class UnderExec:
         return ""
 
     def act(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
-        raise TypeError("The relay of exec needs no actor.")
+        raise TypeError("The relay of `exec` does not use a helper process.")
 
     def order(self, node: Node, captured: Captured, mark: str, order: proxy.Order) -> list[proxy.Answer]:
         place = captured

@@ -51,8 +51,8 @@ def why_not_available() -> str:
     """Why no action can be called on this host; "" where some can be."""
     if not _allowed():
         return (
-            "no Chaos Toolkit actions are allowed on this host. Name the modules that may be called in "
-            f"{ALLOWED}, with commas between them, as in {ALLOWED}=chaosaws.ec2,chaosk8s.pod."
+            f"no Chaos Toolkit actions are allowed on this host. List the allowed modules in {ALLOWED}, "
+            f"separated by commas, for example {ALLOWED}=chaosaws.ec2,chaosk8s.pod."
         )
     if find_spec("chaoslib") is None:
         return "chaostoolkit-lib is not installed on this host: pip install chaostoolkit-lib."
@@ -66,12 +66,12 @@ def _allowed() -> list[str]:
 def refuse(function: str) -> None:
     """Raises Refused where the function is in a module that CHAOSBOARD_ACTIONS does not allow."""
     if why := why_not_available():
-        raise Refused(f"{function} is not called: {why}")
+        raise Refused(f"{function} was not called: {why}")
     module = function.rpartition(".")[0]
     if not any(module == name or module.startswith(f"{name}.") for name in _allowed()):
         raise Refused(
             f"{function} is not among the actions that are allowed on this host.",
-            f"If it should be, add {module or 'its module'} to {ALLOWED}.",
+            f"To allow it, add {module or 'its module'} to {ALLOWED}.",
         )
 
 
@@ -118,11 +118,11 @@ def _ask(message: Message, seconds: float, mark: str = "") -> Json:
         except subprocess.TimeoutExpired:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGKILL)
-            raise Unreachable(f"{names} did not end within {seconds:g} s, and was ended.") from None
+            raise Unreachable(f"{names} did not end within {seconds:g} s, so it was killed.") from None
     try:
         answered: Json = json.loads(said)
     except ValueError:
-        raise EngineError(f"{names} ended its process without an answer ({child.returncode}).") from None
+        raise EngineError(f"{names} exited without a result ({child.returncode}).") from None
     if "error" in answered:
         raise (Refused if answered["refused"] else EngineError)(answered["error"])
     return answered

@@ -33,16 +33,18 @@ _last_found: dict[str, tuple[float, Identity]] = {}  # by driver: when (monotoni
 class FoundProcess(Driver):
     """The parameters of the process driver, and the process that they mean now."""
 
-    pid_file: str = param("", help="the file that holds its process id")
-    port: int | None = param(None, help="the TCP port that it listens on", least=1, most=65535)
-    match: str = param("", help="a part of its command line that no other process has")
-    pid: int | None = param(None, help="its process id, as it is now", least=1)
-    command: list[str] = param([], privilege="program", help="the command that chaosboard starts it with")
-    cwd: str = param("", help="where the command is started; the state directory if empty")
+    pid_file: str = param("", help="File that contains the process ID.")
+    port: int | None = param(None, help="TCP port that the process listens on.", least=1, most=65535)
+    match: str = param("", help="Part of the command line that matches only this process.")
+    pid: int | None = param(None, help="Current process ID.", least=1)
+    command: list[str] = param(
+        [], privilege="program", help="Command with which chaosboard starts the process."
+    )
+    cwd: str = param("", help="Working directory of the command. Default: chaosboard's state directory.")
     restart_command: list[str] = param(
         [],
         privilege="program",
-        help="the command that starts it again, for a program that hides how it was started",
+        help="Command that restarts the process. Needed if the program hides how it was started.",
     )
 
     def __post_init__(self) -> None:
@@ -69,7 +71,7 @@ class FoundProcess(Driver):
             return self._by_pid(self.pid)
         if self.port is not None:
             if (pid := holder(self.port)) is None:
-                raise Unreachable(f"No process of this host listens on port {self.port}.", "Start it first.")
+                raise Unreachable(f"No process on this host listens on port {self.port}.", "Start it first.")
             return pm2.instance_at(pid, self.port) or processes.main_process(pid)
         if self.match:
             return self._matching()
@@ -112,7 +114,7 @@ class FoundProcess(Driver):
             some = "; ".join(describe(pid) for pid in eldest[:3])
             raise Refused(
                 f"{len(eldest)} processes have {self.match!r} in their command line: {some}.",
-                "In the node's driver settings, enter a longer part as match, or a pid_file or pid instead.",
+                "In the node's driver settings, enter more of the command line in match, or use pid_file or pid instead.",
             )
         return eldest[0]
 
@@ -136,7 +138,9 @@ class FoundProcess(Driver):
             )
         pid = int(text[0])
         if status(_identity_or_none(pid)) == "gone":
-            raise Unreachable(f"The process, pid {pid} of {file}, is gone.", "Start it first.")
+            raise Unreachable(
+                f"The process with pid {pid} from {file} is no longer running.", "Start it first."
+            )
         return pid
 
     def _by_pid(self, pid: int) -> int:

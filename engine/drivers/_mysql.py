@@ -35,4 +35,4 @@ class Servers(Connected):
         except ServerError as error:
             raise Refused(f"{address} refused: {error}.") from None
         except (Lost, TimeoutError) as error:
-            raise Unreachable(f"{address} can't be asked: {str(error) or 'no answer in time'}.") from None
+            raise Unreachable(f"{address} can't be queried: {str(error) or 'no answer in time'}.") from None

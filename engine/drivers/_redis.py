@@ -63,7 +63,7 @@ class Servers(Connected):
                 return client.execute_command(*words)
         except redis.AuthenticationError as error:
             advice = WRONG_PASSWORD if self.connection.password else WANTS_PASSWORD
-            raise LoginRefused(f"{address} can't be asked: {advice}.") from error
+            raise LoginRefused(f"{address} can't be queried: {advice}.") from error
         except redis.ResponseError as error:
             raise EngineError(f"{address} says: {without_arguments(error)}.") from None
         except (redis.RedisError, OSError) as error:
@@ -91,7 +91,7 @@ class Servers(Connected):
             return address
         named = self.ask_sentinel(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self.connection.sentinel)
         if not named:
-            raise EngineError(f"{address} watches no service called {self.connection.sentinel}.")
+            raise EngineError(f"{address} monitors no service called {self.connection.sentinel}.")
         return at(*named)
 
     def run_id(self, address: str) -> str:
@@ -112,7 +112,9 @@ class Servers(Connected):
             return {}
         said = self._hellos(address, number)
         if not said:
-            raise Unreachable(f"Sentinels watch {address}, and none of them was heard.", "Try again.")
+            raise Unreachable(
+                f"Sentinels monitor {address}, but chaosboard could not find their addresses.", "Try again."
+            )
         names = Counter(words[4] for words in said)
         places = sorted({at(words[0], words[1]) for words in said})
         return {"sentinels": places, "master": names.most_common(1)[0][0]}
@@ -157,7 +159,7 @@ class Servers(Connected):
     def replace_primary(self, captured: Captured) -> str:
         """Waits until most Sentinels name another primary, and returns its address."""
         before, _ = self.named(captured)
-        why = EngineError("No Sentinel took the order.")
+        why = EngineError("No Sentinel accepted the failover command.")
         for place in captured["sentinels"]:
             try:
                 self.ask_sentinel(place, "SENTINEL", "FAILOVER", captured["master"])
@@ -174,14 +176,14 @@ class Servers(Connected):
             if now not in (None, before):
                 return str(now)
             time.sleep(POLL_INTERVAL)
-        raise EngineError(f"The Sentinels named no other primary within {FAILOVER_TIMEOUT:.0f} s.")
+        raise EngineError(f"The Sentinels did not elect a new primary within {FAILOVER_TIMEOUT:.0f} s.")
 
     def led_by_sentinels(self, captured: Captured) -> ReadBack:
         place, number = self.named(captured)
         if place is None:
             return ReadBack(False, "the Sentinels disagree about the primary")
         if self.role(place)[0] != "master":
-            return ReadBack(False, f"{place} is named by {number}, and does not lead yet")
+            return ReadBack(False, f"{place} is named by {number}, but is not the primary yet")
         old = captured["me"]
         if self._takes_itself_for_primary(old) and self.run_id(old) != self.run_id(place):
             return ReadBack(False, f"{place} is the primary, and {old} still acts as one too")

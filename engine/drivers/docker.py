@@ -130,7 +130,7 @@ class Docker(Driver):
             if (attrs := swarm.find(api, self.container)) is None:
                 raise Unreachable(
                     f"The Docker engine{_backend_errors.at(self._url())} has no container {self.container}.",
-                    "`docker ps -a` shows what it has.",
+                    "List its containers with `docker ps -a`.",
                 )
             yield api, attrs
 

@@ -39,7 +39,7 @@ class Ephemeral(RemoteDriver):
     image: str = param(privilege="program", help="Image of chaosboard.")
     context: str = param("", help="Default: the current context of the kubeconfig file.")
     kubeconfig: str = param(
-        "", privilege="program", help="Default: the cluster of chaosboard, else ~/.kube/config."
+        "", privilege="program", help="Default: the cluster that chaosboard runs in, or else ~/.kube/config."
     )
     server: str = param("", help=contexts.SERVER_HELP)
     ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)

@@ -45,7 +45,7 @@ class Etcd(Driver):
         me = seen["me"]
         if seen["leader"] != me:
             leads = _name(seen["members"], seen["leader"])
-            raise Refused(f"{node.name} does not lead: {leads} does.", "Choose the leader.")
+            raise Refused(f"{node.name} is not the leader: {leads} is.", "Choose the leader.")
         others = [m for m in seen["members"] if m["id"] != me and m["name"] and not m["learner"]]
         if not others:
             raise Refused(f"{node.name} has no other voter to become the leader.")
@@ -95,14 +95,15 @@ class Etcd(Driver):
         seen = _look(node)
         if strange := [m["peers"][0] for m in seen["members"] if not m["name"]]:
             raise Refused(
-                f"A member that never came is expected already, at {strange[0]}.", "Remove it first."
+                f"The cluster already has a member that was added but never started, at {strange[0]}.",
+                "Remove it first.",
             )
         voters = [m for m in seen["members"] if not m["learner"]]
         needed = (len(voters) + 1) // 2 + 1
         here = sum(m["id"] == seen["me"] or _answers(seen, m["id"]) for m in voters)
         if here < needed:
             raise Refused(
-                f"With one more voter {needed} of {len(voters) + 1} would have to agree, and {here} answer."
+                f"With one more voter, a quorum would need {needed} of {len(voters) + 1} members, but only {here} respond."
             )
         return seen
 
@@ -136,8 +137,8 @@ class Etcd(Driver):
 
     def removed(self, captured: Captured, mark: str) -> ReadBack:
         if members := self._marked(captured, mark):
-            return ReadBack(False, f"the member {members[0]['id']} that never comes is still counted")
-        return ReadBack(True, "the member that never came is not counted any more")
+            return ReadBack(False, f"the unstarted member {members[0]['id']} is still in the cluster")
+        return ReadBack(True, "the unstarted member was removed")
 
     def _marked(self, captured: Captured, mark: str) -> list[Member]:
         members = _members(_listed(captured))
@@ -192,7 +193,7 @@ def _place(captured: Captured, id: str) -> str:
         return str(captured["address"])
     urls: list[str] = next((m["clients"] for m in captured["members"] if m["id"] == id), [])
     if not urls:
-        raise Unreachable(f"It is not known where the member {id} can be asked.")
+        raise Unreachable(f"The client address of member {id} is unknown.")
     return str(urls[0])
 
 
@@ -260,7 +261,7 @@ def _post(connection: Connection, place: str, path: str, body: Json) -> Json:
     except (httpx.HTTPError, ValueError) as error:
         cause = error.__cause__ and error.__cause__.__cause__
         why = reason(cause) if isinstance(cause, OSError) else str(error) or "no answer in time"
-        raise Unreachable(f"etcd at {place} cannot be asked: {why}.", "Start it and try again.") from None
+        raise Unreachable(f"etcd at {place} can't be queried: {why}.", "Start it and try again.") from None
     if answer.status_code != httpx.codes.OK or not isinstance(data, dict):
         raise EngineError(f"etcd at {place} says: {_words(data)}.")
     return data

@@ -158,7 +158,7 @@ class Kernel(QueuedPackets):
         if shaped := bool(SHAPED & set(how)):
             _refuse_shape(captured, how)
         if not (entry := networks.path(captured["namespace"])):
-            raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
+            raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
         if _by_connection(captured, how):
             fixed, seconds = _peer_connections.fixed_flows(captured, how), until - time.time()
             networks.inside(entry, lambda: nft.make(mark, connection_rules(place, how, seconds, fixed)))
@@ -255,7 +255,7 @@ def _refuse_lifelines(captured: Captured) -> None:
 
 
 def _lifeline(what: str) -> str:
-    return f"{what} keeps this host or chaosboard reachable, so it gets no faults."
+    return f"{what} keeps this host or chaosboard reachable, so chaosboard won't inject faults into it."
 
 
 def _may_be(port: int, captured: Captured, between: str) -> bool:
@@ -288,14 +288,14 @@ def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
     name = captured["name"]
     if captured["shared"]:
         raise Refused(
-            f"{name} shares its network with others, and all of them would get the fault.", _NO_QUEUE
+            f"{name} shares its network with other processes, and the fault would hit all of them.", _NO_QUEUE
         )
     if captured.get("forwarded"):
         raise Refused(f"Clients reach {name} through its loopback device, which can't be shaped.", _NO_QUEUE)
     if "corrupt" in how and how.get("between") == "clients":
-        raise Refused("Checksums would discard what netem corrupts.", _NO_QUEUE)
+        raise Refused("Packets that netem corrupts would fail their checksums and be discarded.", _NO_QUEUE)
     if how.get("direction", "both") != "both":
-        raise Refused("This kernel can't delay one direction alone.", "Remove `direction`.")
+        raise Refused("This kernel can't delay only one direction.", "Remove `direction`.")
     if how.get("distribution", "uniform") != "uniform" and how.get("jitter"):
         raise Refused("This kernel supports only uniform jitter.", "Remove `distribution`.")
     if not shaping.can_shape():
@@ -389,7 +389,7 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     ports = [captured["port"]] if between == "clients" else captured["ports"]
     if not ports:
         raise Refused(
-            f"{captured['name']} shares its network with others, and listens on no known port.",
+            f"{captured['name']} shares its network with other processes, and listens on no known port.",
             "Open its port first, or give it its own network namespace.",
         )
     peers = () if alike else tuple(theirs)  # on one host, only the port tells clients from peers

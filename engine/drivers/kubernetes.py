@@ -57,25 +57,28 @@ RIGHTS = rights.RIGHTS
 class Kubernetes(Driver):
     """A Kubernetes pod. Set one of pod, selector or workload."""
 
-    namespace: str = param("default", help="the namespace in which the pod is")
-    pod: str = param("", help="the pod's name, as that of a StatefulSet, which it keeps")
-    selector: str = param("", help="a label selector that picks it, as in app=web,tier=front")
-    workload: str = param("", help="the workload that runs it, as in deployment/web or statefulset/db")
-    index: int = param(
-        0, help="which one, where there are several: counted from 0, the eldest first", least=0
+    namespace: str = param("default", help="Namespace of the pod.")
+    pod: str = param("", help="Name of the pod, if the name is stable, as in a StatefulSet.")
+    selector: str = param("", help="Label selector that finds the pod, for example app=web,tier=front.")
+    workload: str = param(
+        "", help="Workload that runs the pod, for example deployment/web or statefulset/db."
     )
+    index: int = param(0, help="Which pod to use if several match. The oldest pod is number 0.", least=0)
     container: str = param(
-        "", help="Container that faults hit. Default: the one with the port, not a sidecar."
+        "",
+        help="The container to inject faults into. Default: the container with the port, ignoring sidecars.",
     )
-    agent: str = param("", help="the agent on the pod's Kubernetes node, for faults inside the pod")
+    agent: str = param("", help="The agent on the pod's Kubernetes node, for faults inside the pod.")
     image: str = param(
-        "", privilege="program", help="chaosboard's image, for faults inside the pod without an agent"
+        "",
+        privilege="program",
+        help="The chaosboard image that injects faults inside the pod if there is no agent.",
     )
-    context: str = param("", help="the context in the kubeconfig file; its current one if empty")
+    context: str = param("", help="Context in the kubeconfig file. Default: the current context.")
     kubeconfig: str = param(  # such a file may name programs that are run for a login
         "",
         privilege="program",
-        help="the kubeconfig file; if empty, the cluster it runs in, else ~/.kube/config",
+        help="The kubeconfig file. Default: the cluster that chaosboard runs in, or else ~/.kube/config.",
     )
     server: str = param("", help=contexts.SERVER_HELP)
     ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)
@@ -87,7 +90,7 @@ class Kubernetes(Driver):
         ways = {"pod": self.pod, "selector": self.selector, "workload": self.workload}
         given = [name for name, value in ways.items() if value]
         if len(given) > 1:
-            raise ValueError(f"says in {len(given)} ways which pod is meant ({', '.join(given)}); give one")
+            raise ValueError(f"selects the pod in {len(given)} ways ({', '.join(given)}); use only one")
         if self.workload and (why := pods.why_not_workload(self.workload)):
             raise ValueError(why)
         if (self.agent or self.image) and not self.pod:
@@ -121,7 +124,8 @@ class Kubernetes(Driver):
             return Api(**captured.get("cluster", vars(self._cluster)))
         except Unreachable as error:  # updating the service would not help a rollback
             raise Unreachable(
-                error.message, "Restore the context of the cluster that got the fault."
+                error.message,
+                "Restore the kubeconfig context of the cluster into which the fault was injected.",
             ) from None
 
     def _capture(self, node: Node, read: Callable[[Api, Object], Captured]) -> Captured:

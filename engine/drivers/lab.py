@@ -34,7 +34,7 @@ class Lab(Process):
 
     def __post_init__(self) -> None:
         if not self.lab:
-            raise ValueError(f"lab says which lab it belongs to: its name, as in `{ENGINE} lab list`")
+            raise ValueError(f"set lab to the name of the node's lab, as shown by `{ENGINE} lab list`")
         super().__post_init__()
 
     def _record(self) -> Record:
@@ -73,7 +73,7 @@ class Lab(Process):
         """Raises Refused where a node is not in the lab, Unreachable where the lab is not up."""
         record, seat = self._record(), self._seat(node)
         if seat == CLIENTS:
-            raise Refused(f"{node.name} is at the address of the clients of the lab, and no node of it.")
+            raise Refused(f"{node.name} has the lab's client address, so it is not a node of the lab.")
         others = sorted({self._seat(peer) for peer in peers} - {seat})
         return {
             "switch": str(record.switch),
@@ -131,8 +131,8 @@ class Lab(Process):
         except Unreachable as error:
             return ReadBack(None, str(error))
         if lanes:
-            return ReadBack(False, f"{len(lanes)} ways between nodes of the lab are still disturbed")
-        return ReadBack(True, f"nothing of it is left at the switch of the lab {self.lab}")
+            return ReadBack(False, f"{len(lanes)} links between nodes of the lab still have the fault")
+        return ReadBack(True, f"the fault is gone from the switch of the lab {self.lab}")
 
     def _ask(self, captured: Captured, message: switch.Order) -> switch.Answer:
         from pathlib import Path
@@ -148,4 +148,4 @@ def _others(captured: Captured, between: str) -> list[str]:
         return [name for name in captured["seats"] if name not in captured["peers"]]
     if between == "all":
         return list(captured["seats"])
-    raise EngineError(f"It is not known what is between {between!r}.")
+    raise EngineError(f"Unknown value for `between`: {between!r}.")

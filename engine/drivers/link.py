@@ -47,8 +47,8 @@ class Link(Driver):
         for toxic in disturbance.toxics("", how, 0):
             if node.protocol not in toxic.kind.protocols:
                 return (
-                    f"{toxic.type.replace('_', '-')} is for links of {toxic.kind.protocols[0].upper()}, "
-                    f"and {node.name} is reached by {node.protocol.upper()}."
+                    f"{toxic.type.replace('_', '-')} works only on {toxic.kind.protocols[0].upper()} "
+                    f"links, but {node.name} uses {node.protocol.upper()}."
                 )
         return ""
 
@@ -104,14 +104,14 @@ class Link(Driver):
         try:
             marks = proxy.call(state.root(), {"do": "read", "listen": node.address})["marks"]
         except proxy.Gone:
-            return ReadBack(True, "the proxy is gone, and its disturbances with it")
+            return ReadBack(True, "the proxy is gone, and its faults with it")
         except Unreachable as error:
             return ReadBack(None, str(error))
         except EngineError:
             return ReadBack(True, "the link is closed, and nothing is left on it")
         if mark in marks:
-            return ReadBack(False, f"the link {node.address} is still disturbed")
-        return ReadBack(True, f"nothing of it is left on the link {node.address}")
+            return ReadBack(False, f"the link {node.address} still has the fault")
+        return ReadBack(True, f"the fault is gone from the link {node.address}")
 
 
 def _why_not_bind(host: str, port: int) -> str:
@@ -123,5 +123,5 @@ def _why_not_bind(host: str, port: int) -> str:
             datagrams.bind((host, port))
     except OSError as error:
         why = (error.strerror or str(error)).lower()
-        return f"The link proxy cannot take datagrams on {host}:{port}: {why}."
+        return f"The link proxy can't listen for UDP on {host}:{port}: {why}."
     return ""

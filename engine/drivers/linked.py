@@ -39,7 +39,9 @@ class Linked(Process):
     def __post_init__(self) -> None:
         super().__post_init__()
         if not self.doors:
-            raise ValueError("doors says where its peers reach it; without, the process driver is enough")
+            raise ValueError(
+                "set doors to the addresses at which peers reach the node, or use the process driver"
+            )
         for listen, upstream in self._doors():
             split_address(listen)
             split_address(upstream)
@@ -105,7 +107,7 @@ class Linked(Process):
             driver = control(peer)
             if not isinstance(driver, Linked):
                 raise Refused(
-                    f"{peer.name} has no doors, so what {node.name} sends it passes no link proxy.",
+                    f"{peer.name} has no `doors` setting, so traffic from {node.name} to it bypasses the link proxy.",
                     "Give it the linked driver too.",
                 )
             driver.prepare(peer)
@@ -118,8 +120,8 @@ class Linked(Process):
         """Sentinels are cut off as `companions` of the peers. Patroni's calls to etcd pass no door of a node."""
         if found := patroni.coordinators(pids_of(node)):
             raise Refused(
-                f"The driver linked can't cut {node.name} off from the coordinator at {join(found)}.",
-                "Use the driver process as root, or set `coordinator: keep`.",
+                f"The `linked` driver can't cut {node.name} off from the coordinator at {join(found)}.",
+                "Use the `process` driver as root, or set `coordinator: keep`.",
             )
         return captured
 
@@ -164,7 +166,7 @@ class Linked(Process):
             try:
                 answer = proxy.call(state.root(), {"do": "read", "listen": listen})
             except proxy.Gone:
-                return ReadBack(True, "the link proxy is gone, and its disturbances with it")
+                return ReadBack(True, "the link proxy is gone, and its faults with it")
             except Unreachable as error:
                 return ReadBack(None, str(error))
             except EngineError:
@@ -172,8 +174,8 @@ class Linked(Process):
             if mark in answer["marks"]:
                 left.append(listen)
         if left:
-            return ReadBack(False, f"the links {', '.join(left)} are still disturbed")
-        return ReadBack(True, f"nothing of it is left on the links of {captured['name']} and its peers")
+            return ReadBack(False, f"the links {', '.join(left)} still have the fault")
+        return ReadBack(True, f"the fault is gone from the links of {captured['name']} and its peers")
 
 
 def _on_links(how: PacketDisturbance) -> LinkDisturbance:
@@ -192,7 +194,7 @@ def _openers(captured: Captured, between: str) -> dict[str, list[str] | None]:
     name, peers, doors = captured["name"], list(captured["peers"]), captured["doors"]
     at_doors = {"peers": peers, "clients": [CLIENTS], "all": [*peers, CLIENTS]}.get(between)
     if at_doors is None:
-        raise EngineError(f"It is not known what is between {between!r}.")
+        raise EngineError(f"Unknown value for `between`: {between!r}.")
     openers: dict[str, list[str] | None] = dict.fromkeys(doors, at_doors)
     if between != "peers":
         openers |= {listen: None for listen in captured["own"] if listen not in doors}

@@ -88,9 +88,12 @@ class Mongodb(Driver):
             raise Refused(f"{node.name} is not the leader: {hello.why_not_writable}.", "Choose the leader.")
         others = [member for member in hello.electable if member != hello.me]
         if not others:
-            raise Refused(f"{node.name} has no member to become the primary.", "Give one a priority above 0.")
+            raise Refused(
+                f"{node.name} has no other member that can become the primary.",
+                "Give another member a priority above 0.",
+            )
         if to and to not in others:
-            raise Refused(f"{to} is no member that can become the primary.", f"There are: {join(others)}.")
+            raise Refused(f"{to} is not a member that can become the primary.", f"There are: {join(others)}.")
         if to and not _answers_as(members, to):
             raise Refused(f"{to} does not answer under that name from this host.", "Leave out `to`.")
         try:

@@ -51,7 +51,7 @@ class Mysql(MysqlStore, Driver):
                 raise Refused(f"{node.name} is not a replica.", "Select the followers.")
             names = [channel.name for channel in channels if channel.receiver == "Yes" and channel.applies]
             if not names:
-                raise Refused(f"{node.name} does not replicate now.", "Start its source and its replication.")
+                raise Refused(f"{node.name} is not replicating.", "Start its source and its replication.")
             try:
                 await member.set_receiver(names[0], runs=True)
             except ServerError as error:
@@ -90,7 +90,7 @@ def _channels(captured: Captured) -> list[Channel]:
     async def remaining(member: Member) -> list[Channel]:
         channels = await member.channels()
         if channels is None:
-            raise Refused(f"{captured['me']} no longer shows its replication.", _grant(member))
+            raise Refused(f"{captured['me']} no longer reports its replication status.", _grant(member))
         own = [channel for channel in channels if channel.name in captured["channels"]]
         return own if await member.is_read_only() else [channel for channel in own if channel.applies]
 

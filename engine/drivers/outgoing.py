@@ -169,7 +169,7 @@ class Outgoing(Driver):
         except Unreachable as error:
             return ReadBack(None, str(error))
         if any(mark in answer["marks"] for answer in answers):
-            return ReadBack(False, f"{calls} are still disturbed")
+            return ReadBack(False, f"{calls} still have the fault")
         return ReadBack(True, f"{calls} are undisturbed")
 
 

@@ -32,7 +32,9 @@ class Pod(Driver):
 
     pod: str = param(help="Name of the pod.")
     namespace: str = param("default", help="Namespace of the pod.")
-    container: str = param("", help="Container in the pod. Default: the first one that is no known sidecar.")
+    container: str = param(
+        "", help="Container in the pod. Default: the first container that is not a known sidecar."
+    )
     chosen: ClassVar[bool] = False
 
     def why_not_inject(self, node: Node) -> str:
@@ -60,7 +62,7 @@ class Pod(Driver):
     def family(self, captured: Captured) -> list[Identity]:
         main: Identity = captured["main"]
         if processes.status(main) == "gone":
-            raise Unreachable(f"The container in pod {self.pod} has ended in this moment.", "Try again.")
+            raise Unreachable(f"The container in pod {self.pod} has just exited.", "Try again.")
         return processes.tree(main["pid"])
 
     def groups(self, captured: Captured) -> list[str]:
@@ -88,7 +90,10 @@ class Pod(Driver):
         for id in self._ids():
             if pids := pids_in(id):
                 return min(pids, key=lambda pid: processes.identity(pid)["started"])
-        raise Unreachable(f"No container of pod {self.pod} runs on this host.", "Did the pod move?")
+        raise Unreachable(
+            f"No container of pod {self.pod} runs on this host.",
+            "Check whether the pod moved to another Kubernetes node.",
+        )
 
     def _ids(self) -> list[str]:
         """Of the containers that may be meant, also of those that have ended."""

@@ -62,7 +62,7 @@ class Postgres(PostgresStore, Driver):
         stopped = _controlled(servers, node, me)
         if back:
             raise Refused(
-                f"{node.name} can't become the primary again: only its own process is controlled.",
+                f"{node.name} can't become the primary again: chaosboard does not control the new primary's process.",
                 "Leave out `back`, and transfer the leader again afterwards.",
             )
         standby = _standby(servers, node, me, to)
@@ -70,7 +70,9 @@ class Postgres(PostgresStore, Driver):
         _refuse_unfit(servers, node, me, standby, source)
         data = Path(servers.show(me, "data_directory")[0])
         if (data / "standby.signal").exists():
-            raise Refused(f"{data}/standby.signal is there, although {node.name} leads.", "Remove it first.")
+            raise Refused(
+                f"{data}/standby.signal exists, although {node.name} is the primary.", "Remove it first."
+            )
         return {
             "id": uuid.uuid4().hex,
             "me": me,
@@ -139,7 +141,7 @@ def _refuse_standby(servers: Servers, node: Node, me: str) -> None:
     if servers.ask(me, "SELECT pg_is_in_recovery()")[0][0]:
         port = servers.source_of(me)
         leads = f": it follows the server on port {port}" if port else ": it is a standby"
-        raise Refused(f"{node.name} does not lead{leads}.", "Choose the leader.")
+        raise Refused(f"{node.name} is not the leader{leads}.", "Choose the leader.")
 
 
 def _controlled(servers: Servers, node: Node, me: str) -> Captured:
@@ -176,7 +178,7 @@ def _refuse_another(servers: Servers, node: Node, me: str, main: int) -> None:
         raise Refused(f"{processes.short(main)} is not the server of {data}, which answers at {me}.")
     if Path(node.control_params.get("pid_file") or "/").resolve() == own.resolve():
         raise Refused(
-            f"{own} is the server's own, and would be written to when it is started again.",
+            f"{own} is the server's own pid file, which chaosboard would overwrite on restart.",
             "Name the process by its port instead.",
         )
 
@@ -184,7 +186,9 @@ def _refuse_another(servers: Servers, node: Node, me: str, main: int) -> None:
 def _pg_controldata(stopped: Captured) -> str:
     program = Path(stopped["how"]["program"]).with_name("pg_controldata")
     if not program.exists():
-        raise Refused(f"{program} is missing: it tells where the primary's log ends.", "Install it.")
+        raise Refused(
+            f"{program} is missing: chaosboard needs it to find the end of the primary's WAL.", "Install it."
+        )
     return str(program)
 
 
@@ -215,5 +219,7 @@ def _refuse_unfit(servers: Servers, node: Node, me: str, standby: Standby, sourc
     if waits:
         raise Refused(f"{to} would wait for synchronous standbys as the primary: {waits}.")
     if less := servers.cramped(me, to):
-        raise Refused(f"{node.name} has less {join(less)} than {to}, so it could not follow it.")
+        raise Refused(
+            f"{node.name} has a lower {join(less)} setting than {to}, so it could not run as its standby."
+        )
     let_in(source, to)

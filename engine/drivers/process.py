@@ -59,7 +59,7 @@ SUPERVISOR_POLL_INTERVAL = 0.05  # seconds
 
 @dataclass(frozen=True)
 class Process(FoundProcess):
-    """A process on this host. Set one way to find it."""
+    """A process on this host. Fill in one of the settings that identify it."""
 
     shows_effect: ClassVar[bool] = True
     finder: ClassVar[type[Selector] | None] = Servers
@@ -387,7 +387,7 @@ class Process(FoundProcess):
         how: respawn.Launch | None = captured["how"]
         if not how:
             raise Refused(
-                f"{node.name} is started by another program, which does not change its environment."
+                f"{node.name} is started by another program, so chaosboard can't change its environment."
             )
         argv = _former_leaders.command(captured, None if self.restart_command else how["argv"])
         how = {**how, "argv": _rejoining.command(captured, argv or how["argv"])}

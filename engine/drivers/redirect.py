@@ -42,7 +42,7 @@ class Redirect(QueuedPackets):
     def why_not_disturb(self, node: Node, how: LinkDisturbance) -> str:
         if QUEUED.isdisjoint(how) and _is_in_host_network(node):
             return str(_sharing(node))
-        return "" if node.protocol == "tcp" else f"{node.name} is reached by UDP; only TCP can be redirected."
+        return "" if node.protocol == "tcp" else f"{node.name} uses UDP, but only TCP can be redirected."
 
     def victim(self, node: Node) -> str:
         return f"new connections to {node.address}"
@@ -51,7 +51,7 @@ class Redirect(QueuedPackets):
         """Raises Refused where no port of the container can be redirected, Unreachable where it does not run."""
         if not (pids := _pids(node)):
             raise Unreachable(
-                f"No process of {node.name} is seen on this host.",
+                f"No process of {node.name} was found on this host.",
                 "Use the ssh driver with `local: {docker: …}`.",
             )
         namespace = networks.number(pids[0])
@@ -60,7 +60,7 @@ class Redirect(QueuedPackets):
         networks.inside(f"/proc/{pids[0]}/ns/net", nft.refuse_unreadable)
         port = _port(node, networks.listening(pids, pids[0]))
         if port in networks.lifelines(pids[0]):
-            raise Refused(f"Port {port} of {node.name} keeps this host or chaosboard reachable.")
+            raise Refused(f"Port {port} of {node.name} is needed to reach this host or chaosboard.")
         host, _ = split_address(node.own_address)
         addresses = networks.addresses(f"/proc/{pids[0]}/ns/net")
         if not addresses:
@@ -158,8 +158,8 @@ class Redirect(QueuedPackets):
         if through := captured.get("through"):
             with suppress(proxy.Gone):
                 if mark in _call(through, {"do": "read"})["marks"]:
-                    return ReadBack(False, f"connections to port {port} of {name} are still disturbed")
-            return ReadBack(True, f"connections to port {port} of {name} are undisturbed again")
+                    return ReadBack(False, f"connections to port {port} of {name} still have the fault")
+            return ReadBack(True, f"connections to port {port} of {name} work normally again")
         if left := actor.left(mark):
             return ReadBack(False, f"the link proxy of the fault is still there: {join(left)}")
         if not (
@@ -220,7 +220,7 @@ def _sharing(node: Node) -> Refused:
 
 def _place(captured: Captured) -> str:
     if not (place := networks.path(captured["namespace"])):
-        raise Unreachable(f"The network of {captured['name']} is gone.", "It may have ended.")
+        raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
     return place
 
 

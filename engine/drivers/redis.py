@@ -47,7 +47,7 @@ class Redis(RedisStore, Driver):
         me = servers.address_of(node)
         role = servers.role(me)
         if role[0] != "master":
-            raise Refused(f"{node.name} does not lead: {at(role[1], role[2])} does.", "Choose the leader.")
+            raise Refused(f"{node.name} is not the leader: {at(role[1], role[2])} is.", "Choose the leader.")
         replicas = replicas_in(role)
         if not replicas:
             raise Refused(f"{node.name} has no replica to become the primary.")
@@ -98,7 +98,7 @@ class Redis(RedisStore, Driver):
         votes = Counter(map(servers.run_id, places))
         leader, votes_for_it = votes.most_common(1)[0]
         place = next(place for place in places if servers.run_id(place) == leader)
-        said = f"{votes_for_it} of {len(addresses)} servers take {place} for the primary"
+        said = f"{votes_for_it} of {len(addresses)} servers report {place} as the primary"
         return ReadBack(2 * votes_for_it > len(addresses), said)
 
     # Follow
@@ -151,7 +151,7 @@ def _primary(servers: Servers, address: str) -> str:
         if role[0] == "master":
             return address
         address = at(role[1], role[2])
-    raise EngineError(f"The servers follow one another in a circle, at {address}.")
+    raise EngineError(f"The servers replicate from each other in a loop, at {address}.")
 
 
 def _primary_or_none(servers: Servers, address: str) -> str | None:
@@ -170,7 +170,7 @@ def _require_rights_to_attach(servers: Servers, node: Node, me: str) -> None:
         raise
     except EngineError as error:
         if not _INVALID_PORT.search(error.message):
-            remedy = "It needs the rights +replicaof and +info, which a managed service may withhold."
+            remedy = "This fault needs the ACL permissions +replicaof and +info, which a managed service may withhold."
             raise LacksRight(f"Can't detach {node.name}: {error.message}", remedy) from None
 
 
@@ -190,7 +190,9 @@ def _seen_from(servers: Servers, primary: str, me: str) -> str:
     for replica in replicas_in(servers.role(primary)):
         if servers.run_id(replica) == own_id:
             return replica
-    raise Unreachable(f"{me} does not follow {primary} yet, so it cannot lead.", "It is tried again.")
+    raise Unreachable(
+        f"{me} does not follow {primary} yet, so it can't become the primary.", "chaosboard will try again."
+    )
 
 
 def _is_in_cluster(servers: Servers, address: str) -> bool:

@@ -13,18 +13,22 @@ class Ssh(RemoteDriver):
 
     host: str = param(privilege="login", help="Host name, address, or host in ~/.ssh/config.")
     port: int | None = param(None, help="SSH port. Default: from ~/.ssh/config, or 22.", least=1, most=65535)
-    user: str = param("", help="Default: from ~/.ssh/config, or the user of chaosboard.")
+    user: str = param("", help="Default: from ~/.ssh/config, or the user that runs chaosboard.")
     key: str = param(
         "", help="File of the private key. Default: from ~/.ssh/config, the SSH agent or ~/.ssh."
     )
     passphrase: str = param("", secret=True, help="Passphrase of the private key.")
-    password: str = param("", secret=True, help="Password of the user, if no key is accepted and for sudo.")
+    password: str = param(
+        "", secret=True, help="The user's password. It is used for sudo, and to log in if no key is accepted."
+    )
     sudo: bool = param(False, help="Control the node as root.")
     known_hosts: str = param(
         "", help="File of known host keys. Default: from ~/.ssh/config, or ~/.ssh/known_hosts."
     )
     python: str = param("python3", privilege="program", help="Python 3.11 or newer on the host.")
-    folder: str = param("~/.chaosboard", help="Directory of the engine and its rollback data on the host.")
+    folder: str = param(
+        "~/.chaosboard", help="Directory on the host in which chaosboard keeps its engine and rollback data."
+    )
 
     def exchange(self, message: Message) -> RemoteAnswer:
         from engine.drivers._ssh import connections

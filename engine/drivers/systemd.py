@@ -120,7 +120,7 @@ class Systemd(Driver):
         if systemctl.is_lifeline(unit["Id"]):
             return f"{unit['Id']} keeps this host reachable."
         if unit["ActiveState"] != "active":
-            return f"{unit['Id']} is not active but {unit['ActiveState']}; start it first."
+            return f"{unit['Id']} is {unit['ActiveState']}, not active. Start it first."
         pids = self._pids(unit)
         return next(filter(None, map(_why_not_hit, _identities(pids))), "") or _why_not_node(
             node, unit["Id"], pids

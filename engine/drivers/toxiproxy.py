@@ -104,7 +104,7 @@ class Toxiproxy(Driver):
             return ReadBack(None, str(error))
         if left:
             return ReadBack(False, f"the proxy {self.proxy} still has the toxic {left[0]}")
-        return ReadBack(True, f"nothing of it is left on the proxy {self.proxy}")
+        return ReadBack(True, f"the fault is gone from the proxy {self.proxy}")
 
     def _left(self, mark: str) -> list[str]:
         """The names of the mark's toxics; none where the proxy is gone, and they with it."""
@@ -154,7 +154,7 @@ def _toxics(mark: str, how: LinkDisturbance) -> Iterator[Json]:
         elif type in KINDS and not beyond:
             attributes = {name: round(wanted[name]) for name in kind.attributes}
             if type == "bandwidth" and not attributes["rate"]:
-                raise ValueError("its least bandwidth is 1 kB a second")
+                raise ValueError("its lowest bandwidth is 1 kB a second")
         else:
             raise ValueError(f"it has no {' and no '.join(beyond) or ours.type.replace('_', ' ')}")
         yield {

@@ -68,7 +68,10 @@ class Reader:
         spec.skip(*OF_WORKFLOW)
         if cron := workflow["spec"].first("schedule", "schedules"):
             workflow["spec"].skip(*OF_SCHEDULE)
-            self.draft.note(cron, f"Runs once. Create a schedule for {cron.value} in chaosboard.")
+            self.draft.note(
+                cron,
+                f"The imported experiment runs only once. Create a schedule for {cron.value} in chaosboard.",
+            )
         known = {f"workflow.{key}": workflow["metadata"][key].name() for key in ("name", "namespace")}
         self.globals = {name: value for name, value in known.items() if value}
         self.globals |= self._parameters(spec["arguments"], "workflow", self.globals)
@@ -115,7 +118,7 @@ class Reader:
         self.reached.add(name)
         template = self.templates[name]
         if len(way) >= MAX_NESTING or name in way:
-            self.draft.note(template, "The templates name one another without end.")
+            self.draft.note(template, "The templates refer to each other in a loop.")
             return at
         template.skip(*OF_TEMPLATE)
         values = self.globals | self._parameters(template["inputs"], "inputs", self.globals) | arguments

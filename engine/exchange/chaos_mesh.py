@@ -218,7 +218,7 @@ class _Reader:
             if inner == kind:
                 raise NotKept("a schedule can't start a schedule.")
             over = self._of_kind(owner, inner, _embedded(spec, inner), at, end)
-            why = f"Runs once. Create a schedule for {spec['schedule'].name()} in chaosboard."
+            why = f"The imported experiment runs only once. Create a schedule for {spec['schedule'].name()} in chaosboard."
             self.draft.leave_out(owner.where, why, spec["schedule"].line)
             return over
         effect = _fault(kind, spec, self.home)
@@ -260,7 +260,7 @@ class _Reader:
         reached.add(name)
         template = templates[name]
         if name in way:
-            self.draft.note(template, "The templates name one another without end.")
+            self.draft.note(template, "The templates refer to each other in a loop.")
             return at
         over = at
         with self.draft.reading(template, "Step"):

@@ -126,7 +126,7 @@ class _Reader:
                 path, wanted = tolerance["path"].text(), tolerance["expect"].take()
                 found = urls.json_condition(path, wanted, tolerance["count"].take())
         if not found:
-            why = f"Tolerance of type {kind}: set a condition on the JSON, or the text that the answer contains."
+            why = f"Tolerance of type {kind}: set a condition on the JSON, or the text that the response contains."
             self.draft.note(tolerance, why)
         return found
 

@@ -45,7 +45,7 @@ class Victim:
     @staticmethod
     def of(victims: Sequence["Victim"]) -> "Victim":
         if not 0 < len(victims) <= MAX_ENTRIES:
-            raise NotKept(f"it has {len(victims):,} victims.")
+            raise NotKept(f"it has {len(victims):,} targets.")
         return replace(victims[0], others=tuple(victims[1:]))
 
     @property

@@ -80,7 +80,7 @@ def _exec_in_pods(arguments: Part) -> Effect:
     if timeout := amounts.lasting(arguments["request_timeout"]):
         params["within"] = units.show(timeout, "duration")
     victim = _pods(arguments).within(arguments["container_name"].text())
-    note = "Add an undo command if something of it remains."
+    note = "Add an undo command if the command leaves anything behind."
     return Begin("exec", params, victim, _how_many(arguments), note=note)
 
 

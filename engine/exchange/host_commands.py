@@ -40,7 +40,9 @@ def tc(options: Part, plain: Sequence[str]) -> Effect | None:
         )
     del rest[at : at + 1 + len(values.value) - len([*values.unread()])]
     device = place[place.index("dev") + 1 :][:1] if "dev" in place else []
-    note += f" It hits the clients of the node, not the device {device[0]}." if device else ""
+    note += (
+        f" The fault affects the node's client traffic, not the whole device {device[0]}." if device else ""
+    )
     note += f" No equivalent for {' '.join(rest)}." if rest else ""
     return Begin("latency" if fault == "delay" else fault, params, note=note.strip())
 

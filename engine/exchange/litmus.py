@@ -116,7 +116,9 @@ class _Reader:
         spec["defaultHealthCheck"].means("false")
         if probes := engine["metadata"]["annotations"]["probeRef"]:
             self.draft.leave_out(
-                engine.where, "The probes of probeRef are stored in Litmus. Add them.", probes.line
+                engine.where,
+                "The probes of probeRef are stored in Litmus. Add them to the experiment by hand.",
+                probes.line,
             )
         before = len(self.draft.steps)
         for experiment in spec["experiments"].items():
@@ -186,7 +188,9 @@ def _fault(kind: Kind, engine: Part, env: litmus_faults.Environment) -> Begin:
             f"TARGET_CONTAINER {env['TARGET_CONTAINER'].name()} doesn't limit this fault in Litmus."
         )
     if kind.scope == "node" and kind.fault != "cordon":
-        env.notes.append("Loads a pod within its limits, not its Kubernetes node.")
+        env.notes.append(
+            "The load applies to one pod within its resource limits, not to the whole Kubernetes node."
+        )
     port = amounts.whole(env["TARGET_SERVICE_PORT"], "80") if kind.scope == "port" else None
     lasts = amounts.lasting(env["TOTAL_CHAOS_DURATION"], kind.seconds)
     env["NETWORK_INTERFACE"].means("eth0")
@@ -227,7 +231,7 @@ def _victims(kind: Kind, engine: Part, env: litmus_faults.Environment) -> tuple[
         if all("pod" in one.params for one in victim.each):
             nodes = pods.count(len(victim.each))
     if env["SEQUENCE"].text("parallel").lower() != "parallel" and nodes != "one":
-        env.notes.append("SEQUENCE hits the pods in turn. Only one of them is hit.")
+        env.notes.append("In Litmus, SEQUENCE hits the pods in turn. The imported fault hits only one pod.")
         nodes = "one"
     return victim, nodes
 

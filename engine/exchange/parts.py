@@ -55,7 +55,9 @@ class Allowance:
         """Raises BadInput."""
         self.used += amount
         if self.used > self.most:
-            raise BadInput([Problem("", f"The file comes to more than {self.most:,} {self.what}. Split it.")])
+            raise BadInput(
+                [Problem("", f"The file expands to more than {self.most:,} {self.what}. Split it.")]
+            )
 
 
 class Part:

@@ -86,7 +86,7 @@ def _steady_state(
             left_out.append(Problem(check.name, f"Add {check.url} as a service to check it."))
             continue
         if check.url and asked is None:
-            left_out.append(Problem(check.name, f"The probe asks the service, not {check.url}."))
+            left_out.append(Problem(check.name, f"The probe checks the service, not {check.url}."))
         name = _free(check.name, names, " ")
         names.add(name)
         if asked is None or asked is service:
@@ -152,7 +152,7 @@ def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple
     """The nodes of the fault, and how they differ from its victims. Raises NotKept."""
     victim = step.victim
     if victim is None:
-        return step.nodes, ["The file names no victim. The fault hits a node of the service."]
+        return step.nodes, ["The file names no target. The fault hits a node of the service."]
     if service is None:
         if step.in_container:
             raise NotKept(_WHOLE_POD.format(victim))
@@ -164,7 +164,7 @@ def _nodes(step: Step, service: Target | None, stand_in: Victim | None) -> tuple
         containers = [n for n in service.nodes if victim.container in ("", n.control_params.get("container"))]
         hit, notes = (
             containers,
-            [f"The victim {victim} isn't a node of {service.name}. Check the nodes of the fault."],
+            [f"The target {victim} isn't a node of {service.name}. Check the nodes of the fault."],
         )
     else:
         hit = _hit(victim, service)
@@ -260,7 +260,7 @@ def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[No
                     continue
                 if len(seen) >= MAX_ENTRIES:
                     raise BadInput(
-                        [Problem(step.where, f"The file has more than {MAX_ENTRIES} victims. Split it.")]
+                        [Problem(step.where, f"The file has more than {MAX_ENTRIES} targets. Split it.")]
                     )
                 seen.add(key)
                 name = _free(re.sub(r"[\s,]+", "-", one.name) if is_known else one.name, nodes, "-")

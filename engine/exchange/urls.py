@@ -46,7 +46,7 @@ def _split(url: str) -> tuple[str, str]:
 def request(draft: Draft, url: Part, method: str = "GET", query: Json | None = None) -> tuple[str, Json]:
     """As `split_url`, with the method and more of the query. Lists what is lost, and raises NotKept."""
     if method not in METHODS:
-        raise NotKept(f"it sends {method}. Probes only read.")
+        raise NotKept(f"it sends {method}. Probes can only send read requests.")
     if not (text := url.name()):
         raise NotKept("it has no URL.")
     origin, rest = _split(text)

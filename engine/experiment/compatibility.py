@@ -56,9 +56,7 @@ def why_not_checked(state: SteadyState, service: Target) -> str:
         if node.portless and state.probe.needs_port:
             return f"{node.name} has no port for the probe {state.kind}. Use the probe {WORKER}."
         if state.kind == WORKER and not node.control:
-            return (
-                f"{node.name} has no driver that knows whether it runs. Add a probe such as {service.kind}."
-            )
+            return f"{node.name} has no driver that can tell whether it is running. Add a probe such as {service.kind}."
     return ""
 
 

@@ -171,7 +171,8 @@ class ExperimentReader(Reader):
         for i, journey in enumerate(journeys):
             if journey.service not in ("", service.name):
                 self.bad(
-                    f"{where}.{i}.service", f"The journey is stored with {service.name}. Remove `service`."
+                    f"{where}.{i}.service",
+                    f"The journey already belongs to {service.name}. Remove `service`.",
                 )
         return journeys
 
@@ -225,11 +226,15 @@ class ExperimentReader(Reader):
             expect = self.expect(data["expect"], f"{where}.expect") if "expect" in data else None
             for key in (*TARGET_LIMITS, *ALERT_LIMITS):
                 if getattr(expect, key, None) is not None:
-                    self.bad(f"{where}.expect.{key}", "Measured only for the target. Move it to `expect`.")
+                    self.bad(
+                        f"{where}.expect.{key}",
+                        "This limit is measured only for the target service. Move it to `expect`.",
+                    )
             for key in USER_LIMITS:
                 if getattr(expect, key, None) is not None:
                     self.bad(
-                        f"{where}.expect.{key}", "Applies to users, not to a service. Move it to `expect`."
+                        f"{where}.expect.{key}",
+                        "This limit applies to users, not to a service. Move it to `expect`.",
                     )
             watches.append(Watch(service, expect))
         return tuple(watches)
@@ -289,7 +294,7 @@ class ExperimentReader(Reader):
             return None
         place = f"workload.{kind}"
         if kind == "command":
-            self.bad(place, "A command is no workload. Write load: {command: [k6, run, test.js]}.")
+            self.bad(place, "A command is not a workload. Write load: {command: [k6, run, test.js]}.")
             return None
         built = self.part(lambda: build(WORKLOADS.get(kind, place), data[kind], place), place)
         return (kind, replace(built, client=sealed_options(built.client))) if built else None
@@ -310,9 +315,7 @@ class ExperimentReader(Reader):
             if step.service == target:
                 step = replace(step, service="")
             if step.service and step.until and step.until.new_leader:
-                why = (
-                    f"A new leader is seen only in the target. Make {step.service} the target, or use steady."
-                )
+                why = f"Leader changes are detected only in the target service. Make {step.service} the target, or use `steady`."
                 self.bad(f"{where}.until", why)
             if step.during and not i:
                 self.bad(
@@ -336,7 +339,10 @@ class ExperimentReader(Reader):
         until = self.until(data, where)
         service, during = data.get("service"), self.yes_no(data.get("during"), f"{where}.during")
         if isinstance(service, bool | list | Mapping):
-            self.bad(f"{where}.service", "Enter the name of one service. Add a fault for each further one.")
+            self.bad(
+                f"{where}.service",
+                "Enter the name of one service. For more services, add a separate fault for each.",
+            )
             service = None
         kind = self.one_of(data, STEP_KEYS, "fault", where)
         if kind is None:
@@ -352,10 +358,11 @@ class ExperimentReader(Reader):
         if not (given := data.get(Until.key)):
             return None
         if not isinstance(given, str):
-            self.bad(f"{where}.until", "Write the conditions as one text, for example 2s, 10 passes.")
+            self.bad(f"{where}.until", "Write the conditions as one string, for example 2s, 10 passes.")
         elif data.get(Pulse.key) or data.get(Moments.key):
             self.bad(
-                f"{where}.until", "A fault that repeats can't end early. Remove until, or pulse and moments."
+                f"{where}.until",
+                "A fault that repeats can't end early. Remove `until`, or remove `pulse` and `moments`.",
             )
         else:
             return self.part(lambda: Until.read(given), f"{where}.until")
@@ -364,7 +371,7 @@ class ExperimentReader(Reader):
     def rhythm(self, data: Mapping[str, Any], where: str, duration: float) -> Pulse | Moments | None:
         pulse, moments = (str(data.get(cls.key) or "") for cls in (Pulse, Moments))
         if pulse and moments:
-            self.bad(f"{where}.moments", "Use pulse or moments, not both.")
+            self.bad(f"{where}.moments", "Use `pulse` or `moments`, not both.")
         if pulse:
             return self.part(lambda: Pulse.read(pulse, duration), f"{where}.pulse")
         if moments:
@@ -393,7 +400,9 @@ class ExperimentReader(Reader):
         data = self.mapping(raw, "surge", ("factor", "hold"))
         factor, hold = data.get("factor"), self.seconds(data, "hold", "surge", Surge.hold)
         if hold + recovery.stable > recovery.timeout:
-            self.bad("surge.hold", "Leaves no time to recover. Shorten it, or raise `recovery.timeout`.")
+            self.bad(
+                "surge.hold", "This value leaves no time to recover. Shorten it, or raise `recovery.timeout`."
+            )
         if isinstance(factor, int | float) and 1 < factor <= MAX_SURGE:
             return Surge(factor, hold)
         self.bad("surge.factor", f"Enter a number above 1, up to {MAX_SURGE}.")
@@ -452,11 +461,20 @@ class ExperimentReader(Reader):
             partial(_alerts.labels.read, data.get("alert_labels") or {}), f"{where}.alert_labels"
         )
         if none and "alert_within" in data:
-            self.bad(f"{where}.no_alerts", "An alert must fire, and none may. Remove one of the two.")
+            self.bad(
+                f"{where}.no_alerts",
+                "`alert_within` requires an alert, but `no_alerts` forbids alerts. Remove one of the two.",
+            )
         if labels and not none and "alert_within" not in data:
-            self.bad(f"{where}.alert_labels", "These only select alerts. Add `alert_within` or `no_alerts`.")
+            self.bad(
+                f"{where}.alert_labels",
+                "These labels only select which alerts count. Add `alert_within` or `no_alerts`.",
+            )
         if "alert_for" in data and "alert_within" not in data:
-            self.bad(f"{where}.alert_for", "This belongs to an expected alert. Add `alert_within`.")
+            self.bad(
+                f"{where}.alert_for",
+                "This setting applies only when an alert is expected. Add `alert_within`.",
+            )
         return {"no_alerts": none or None, "alert_labels": tuple(labels.items()) if labels else None}
 
     def whole_number(self, value: object, where: str) -> int | None:

@@ -105,7 +105,7 @@ class JourneyReader(Reader):
             self.bad(f"{where}.effects", 'No step sends {mark}. Add it to a request, as in ref: "{mark}".')
         first = next((step for step in marked or steps if step.changes_data), None)
         if first and first.poll:
-            why = "Each poll would cause the effects again. Poll with a later request that only reads."
+            why = "Polling this request would write its data again each time. Poll a later, read-only request instead."
             self.bad(f"{where}.steps.{steps.index(first)}.poll", why)
 
     def check_ids(self, effect: Effect, journey: Journey, where: str) -> None:
@@ -113,10 +113,14 @@ class JourneyReader(Reader):
             self.bad(f"{where}.by", f"No step keeps “{effect.by}”. Keep it, as in keep: {{id: order.id}}.")
         if journey.has_own_pages(effect) and not (effect.find or effect.may_repeat):
             self.bad(
-                f"{where}.times", "The page of one pass shows no duplicates. Use at-least-once, or find."
+                f"{where}.times",
+                "A page that shows a single record can't reveal duplicates. Use `times: at-least-once`, or add `find`.",
             )
         if any(other.name == effect.requires and journey.ids_of(other) for other in journey.effects):
-            why = f"Effect {effect.requires} needs a kept id, which a failed pass lacks. Require another one."
+            why = (
+                f"Data check {effect.requires} needs an id from the response, which a failed request does "
+                "not return. Require another data check."
+            )
             self.bad(f"{where}.requires", why)
 
     def unique(self, names: Sequence[str], plural: str, where: str) -> None:
@@ -133,7 +137,7 @@ class JourneyReader(Reader):
         value = data.get(key)
         if isinstance(value, dict | list):
             self.bad(
-                f"{where}.{key}", f"must be a text, not {shape(value)}. Put a text with {{ or [ in quotes."
+                f"{where}.{key}", f"must be a string, not {shape(value)}. Put a value with {{ or [ in quotes."
             )
             return ""
         return "" if value is None else templates.as_text(value)
@@ -178,13 +182,13 @@ class JourneyReader(Reader):
         if len(methods) != 1:
             self.bad(where, "Write one method with its path, such as get: /orders or post: /orders.")
         if len(bodies) > 1:
-            self.bad(where, f"A request has one body. Found {join(bodies)}.")
+            self.bad(where, f"A request can have only one body. Found {join(bodies)}.")
         if "grpc" in data and (
             unfit := [key for key in (*bodies, "redirects_to") if key in data and key != "json"]
         ):
-            self.bad(f"{where}.{unfit[0]}", "Has no use with grpc. Write the message as json.")
+            self.bad(f"{where}.{unfit[0]}", "This key can't be used with grpc. Write the message as json.")
         if "descriptors" in data and "grpc" not in data:
-            self.bad(f"{where}.descriptors", "Has no use without grpc. Remove it.")
+            self.bad(f"{where}.descriptors", "This key applies only to grpc. Remove it.")
         if sum(len(templates.PLACEHOLDER.findall(text)) for text in templates.texts(data)) > MAX_PLACEHOLDERS:
             self.bad(where, f"The request has too many placeholders. Use at most {MAX_PLACEHOLDERS:,}.")
         form = None if data.get("form") is None else self.mapping(data["form"], f"{where}.form", ())
@@ -234,7 +238,7 @@ class JourneyReader(Reader):
             if isinstance(part, dict | list):
                 file = self.mapping(part, place, file_bodies.FILE_KEYS)
                 if {"text", "base64"} <= file.keys():
-                    self.bad(place, "A file has one content. Remove text or base64.")
+                    self.bad(place, "A file can't have both `text` and `base64`. Remove one of them.")
                 for key in ("filename", "type", "text"):
                     self.text(file, key, place)
                 self.expression(file, "base64", place, file_bodies.decoded)
@@ -270,7 +274,7 @@ class JourneyReader(Reader):
                     place, "Enter a path such as /orders, or a URL such as https://pay.example.test/charges."
                 )
             if re.match(r"[^/]*//[^/]*@", url):
-                self.bad(place, "The URL contains a login. Send it in the header Authorization.")
+                self.bad(place, "The URL contains a login. Send it in the Authorization header.")
         return templates.sealed_url(url)
 
     def grpc_method(self, text: str, where: str) -> str:
@@ -315,7 +319,9 @@ class JourneyReader(Reader):
                     "Use a name of letters, digits, - and _, other than mark, mark_number and uuid.",
                 )
             if not data[name]:
-                self.bad(f"{where}.{name}", "Say where the value is in the answer, as in {id: order.id}.")
+                self.bad(
+                    f"{where}.{name}", "Enter the path of the value in the response, as in {id: order.id}."
+                )
         return {name: self.expression(data, name, where, keeping.keeper) for name in data}
 
     def effect(self, raw: object, where: str, known: Sequence[str]) -> Effect:
@@ -338,19 +344,30 @@ class JourneyReader(Reader):
         data = self.mapping(raw, where, keys)
         sources = [key for key in (*METHODS, *readers) if data.get(key)]
         if len(sources) != 1:
-            self.bad(where, f"Name one source of the marks: get, post, {', '.join(readers[:-1])} or command.")
+            self.bad(
+                where,
+                f"Choose one way to read the test IDs: get, post, {', '.join(readers[:-1])} or command.",
+            )
         elif sources[0] not in ("get", "post", "grpc", *readers):
-            self.bad(f"{where}.{sources[0]}", "An effect only reads. Use get, or post for a search.")
+            self.bad(
+                f"{where}.{sources[0]}", "A data check must be read-only. Use get, or post for a search."
+            )
         else:
             self.check_keys_of(sources[0], data, where)
         if (times := self.text(data, "times", where) or ONCE) not in TIMES:
             self.bad(f"{where}.times", f"{times!r} is not one of {', '.join(TIMES)}")
         redis = self.words(data.get("redis"), f"{where}.redis")
         if redis and redis[0].upper() not in REDIS_READS:
-            self.bad(f"{where}.redis", f"An effect only reads. Use one of {', '.join(REDIS_READS)}.")
+            self.bad(
+                f"{where}.redis", f"A data check must be read-only. Use one of {', '.join(REDIS_READS)}."
+            )
         store = next((key for key in sources if key not in (*METHODS, *STORES)), "")
         query = self.text(data, store, where).strip() if store else ""
-        if store and (why := stores.why_not_valid(store, query) if query else "Enter what to read."):
+        if store and (
+            why := stores.why_not_valid(store, query)
+            if query
+            else "Enter the query or command that reads the data."
+        ):
             self.bad(f"{where}.{store}", why)
         return Effect(
             name=self.name(data, where),
@@ -372,19 +389,22 @@ class JourneyReader(Reader):
 
     def required_effect(self, data: Json, where: str) -> str:
         if isinstance(data.get("requires"), dict | list):
-            self.bad(f"{where}.requires", "Name one effect, as in requires: stored.")
+            self.bad(f"{where}.requires", "Name one data check, as in requires: stored.")
             return ""
         return " ".join(self.text(data, "requires", where).split())
 
     def check_requirement(self, effect: Effect, effects: Sequence[Effect], where: str) -> None:
         name, others = effect.requires, {other.name: other for other in effects if other is not effect}
         if name == effect.name:
-            self.bad(where, "An effect can't require itself. Name another effect of this journey.")
+            self.bad(where, "A data check can't require itself. Name another data check of this journey.")
         elif name not in others:
             remedy = f"Use {' or '.join(others)}." if others else "Add it to this journey."
-            self.bad(where, f"Unknown effect “{name}”. {remedy}")
+            self.bad(where, f"Unknown data check “{name}”. {remedy}")
         elif others[name].may_be_lost:
-            self.bad(where, f"Effect {name} is at-most-once, so it may lack any mark. Change its times.")
+            self.bad(
+                where,
+                f"Data check {name} is at-most-once, so its test IDs are allowed to be missing. Change its `times`.",
+            )
 
     def check_keys_of(self, source: str, data: Json, where: str) -> None:
         unused = {
@@ -393,7 +413,7 @@ class JourneyReader(Reader):
         }
         for key in unused.get(source, ("database", "cwd", "env")):
             if key in data:
-                self.bad(f"{where}.{key}", f"Has no use with {source}. Remove it.")
+                self.bad(f"{where}.{key}", f"This key can't be used with {source}. Remove it.")
 
     def command(self, data: Json, where: str) -> CommandLine | None:
         given = {key: data[key] for key in ("command", "cwd", "env") if key in data}

@@ -115,7 +115,7 @@ def with_all_journeys(experiment: Experiment, services: Sequence[Target]) -> Exp
         if name not in known
     ]
     problems += [
-        Problem("abort_when", f"Unknown journey “{condition.probe}”. Use one that this run performs.")
+        Problem("abort_when", f"Unknown journey “{condition.probe}”. Use a journey that this run sends.")
         for condition in experiment.abort_when
         if condition.of_journey and condition.probe not in [journey.name for journey in journeys]
     ]

@@ -15,5 +15,5 @@ class LoadCommand(CommandLine):
         unit="duration",
         least=0,
         most=3600,
-        help="Longest wait for its end after the recovery. Then it is interrupted.",
+        help="How long to wait for the command to end after the recovery. After that, it is interrupted.",
     )

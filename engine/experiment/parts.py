@@ -155,7 +155,8 @@ class Step:
             to := Destination.of(service.name, [*known, *advertised_addresses.advertised(service)])
         ).addresses:
             raise Refused(
-                f"Can't disturb calls to {service.name}: it has no address.", "Enter a host and port."
+                f"Can't inject faults into calls to {service.name}: it has no address.",
+                "Enter a host and port.",
             )
         return self._to(to)
 

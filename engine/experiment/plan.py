@@ -245,7 +245,10 @@ def _conflicts(
     for j in () if experiment.together else overlapping:
         if j < i and (shared := certain[i] & certain[j]):
             kinds = f"{experiment.faults[j].kind} and {experiment.faults[i].kind}"
-            yield f"{', '.join(sorted(shared))} would get {kinds} at the same time. Set `together: yes` to allow it."
+            yield (
+                f"{', '.join(sorted(shared))} would get the faults {kinds} at the same time. Set `together: "
+                "yes` to allow it."
+            )
 
 
 def _overlap(a: Step, b: Step) -> bool:

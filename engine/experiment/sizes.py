@@ -28,7 +28,7 @@ def accept(data: object, lines: Lines | None = None) -> Experiment:
     experiment = Experiment.from_dict(data, lines)
     injections = sum(len(step.windows(random.Random(0))) for step in experiment.faults)
     if injections > MAX_INJECTIONS:
-        why = f"Injects {injections:,} times, with all repetitions. Use at most {MAX_INJECTIONS:,}."
+        why = f"The experiment injects {injections:,} faults, counting all repetitions. Use at most {MAX_INJECTIONS:,}."
         _refuse({"faults": why}, lines)
     return experiment
 

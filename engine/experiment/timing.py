@@ -27,7 +27,7 @@ class Pulse:
             raise ValueError(f"{text!r} is not a pulse; write it like 2s on, 3s off")
         pulse = cls(units.parse(match[1], "duration"), units.parse(match[2], "duration"))
         if pulse.on < 0.001 or pulse.off < 0.001:
-            raise ValueError("both parts of a pulse must last, at least 1ms")
+            raise ValueError("both parts of a pulse must last at least 1ms")
         if (times := pulse.repetitions(duration)) > MAX_WINDOWS:
             raise ValueError(f"Repeats {times:,} times. Use at most {MAX_WINDOWS}.")
         return pulse
@@ -58,10 +58,12 @@ class Moments:
         """Raises ValueError where `text` names no moments, or they do not fit into `duration` seconds."""
         match = re.fullmatch(r"\s*(\d+)\s+of\s+(\S+)\s*", text)
         if not match or not 1 <= int(match[1]) <= MAX_WINDOWS:
-            raise ValueError(f"{text!r} says no moments; write it like 3 of 2s (at most {MAX_WINDOWS})")
+            raise ValueError(
+                f"{text!r} is not a valid value for moments; write it like 3 of 2s (at most {MAX_WINDOWS})"
+            )
         moments = cls(int(match[1]), units.parse(match[2], "duration"))
         if moments.each < 0.001:
-            raise ValueError("a moment must last, at least 1ms")
+            raise ValueError("a moment must last at least 1ms")
         if moments.count * moments.each > duration:
             raise ValueError(f"{moments.text()} do not fit into {units.show(duration, 'duration')}")
         return moments

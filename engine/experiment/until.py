@@ -64,7 +64,7 @@ class Until:
                 until = replace(until, at_most=seconds) if time[1] else replace(until, seconds=seconds)
             else:
                 raise ValueError(
-                    f"{part!r} is no condition. Use 2s, 5 calls, 10 passes, 3 timeouts, {', '.join(WORDS)}, at most 10s."
+                    f"{part!r} is not a condition. Use 2s, 5 calls, 10 passes, 3 timeouts, {', '.join(WORDS)}, at most 10s."
                 )
         return until
 

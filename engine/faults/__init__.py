@@ -249,7 +249,7 @@ class Fault(ABC):
 
     def why_not_extend(self, captured: Captured) -> str:
         """Why the end of the active fault cannot be moved; "" where it can."""
-        return "" if self.ends_by_record else "Its end was fixed at the injection."
+        return "" if self.ends_by_record else "This fault's end time was fixed when it was injected."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         """Moves the end that the fault itself enforces, where it has one, after the end in the record was moved."""

@@ -59,15 +59,16 @@ class _ClockFault(Fault):
         if path := faketime.prepared(pid, environ):
             if rate != 1:
                 raise Refused(
-                    f"{node.name} runs under libfaketime already, and a rate would count from its start.",
+                    f"{node.name} already runs under libfaketime, so its clock rate can't be changed reliably.",
                     "Leave out the rate, or start it without libfaketime.",
                 )
             held = faketime.read_prepared(faketime.seen(pid, path))
             return {**captured, "way": "prepared", "file": path, "held": held}
         if wrapping.mapped(pid, "libfaketime"):
             raise Refused(
-                f"{node.name} runs under libfaketime already, but no FAKETIME_TIMESTAMP_FILE is seen in it.",
-                "Start it with one, and with a title that leaves its environment alone; or without libfaketime.",
+                f"{node.name} already runs under libfaketime, but FAKETIME_TIMESTAMP_FILE was not found in its environment.",
+                "Start it without libfaketime. "
+                "Or set that variable, and keep the process title from overwriting the environment.",
             )
         try:
             wrapping.refuse_elsewhere(pid)
@@ -92,7 +93,10 @@ class _ClockFault(Fault):
     def capture_running(self, driver: Any, node: Node) -> Captured:
         """For processes that keep running. Raises EngineError where their clock can't be changed."""
         if not float(self.by).is_integer():
-            raise Refused("The clock of a running process is set by whole seconds.", "Choose for example 5s.")
+            raise Refused(
+                "The clock of a running process can only be shifted by whole seconds.",
+                "Choose for example 5s.",
+            )
         family = driver.family(driver.capture(node))
         clock_patch.refuse(family[0])
         return {"way": "patch", "family": family}
@@ -164,7 +168,7 @@ class _ClockFault(Fault):
         if captured["way"] == "prepared":
             if mark in (faketime.read_prepared(_file(driver, node, captured)) or ""):
                 return ReadBack(False, f"{captured['file']} still sets the clock of {node.name}")
-            return ReadBack(True, f"{captured['file']} says what it said before")
+            return ReadBack(True, f"{captured['file']} has its original content again")
         if left := _left(captured, mark):
             return ReadBack(False, f"{node.name}: {left[0]}")
         state: ReadBack = driver.running(node, captured)

@@ -33,7 +33,7 @@ class _DnsFault(Fault):
     scope: str = param(
         "process",
         choices=("process", "host"),
-        help="Affect only this process (restarted unless in a container), or the whole host.",
+        help="Affect only this process, or the whole host. Outside a container, the process is restarted for this.",
     )
     grace: float = param(
         5.0,
@@ -102,8 +102,8 @@ class _DnsFault(Fault):
         if self.scope == "host":
             if needed := resolver.own_names(os.environ):
                 raise Refused(
-                    f"Can't fault DNS on this host: chaosboard depends on it. {join(needed)}.",
-                    "Use the scope process, or IP addresses in those settings.",
+                    f"Can't inject DNS faults on this host: chaosboard depends on it. {join(needed)}.",
+                    "Use `scope: process`, or use IP addresses in those settings.",
                 )
             resolver.refuse_covered(path)
             return "host"
@@ -112,7 +112,7 @@ class _DnsFault(Fault):
         if not driver.offers(Wrap):
             raise Refused(
                 f"{node.name} cannot be started again with a resolv.conf of its own.",
-                "Choose the scope host.",
+                "Use `scope: host` instead.",
             )
         wrapping.refuse_elsewhere(pid)
         wrapping.refuse_missing(resolver.PROGRAMS, "give a process a resolv.conf of its own")
@@ -139,7 +139,7 @@ class _DnsFault(Fault):
             return
         mounts.bind(pid, ours, path)
         if not mounts.carries(pid, mark):
-            raise EngineError(f"{path} of {node.name} could not be covered.")
+            raise EngineError(f"Could not mount a replacement over {path} of {node.name}.")
 
     def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
         if captured["way"] == "inside":
@@ -176,12 +176,14 @@ class _DnsFault(Fault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if pids := mounts.holders(mark):
-            return ReadBack(False, f"pid {pids[0]} still sees our file in the place of {captured['path']}")
+            return ReadBack(
+                False, f"pid {pids[0]} still sees chaosboard's file in place of {captured['path']}"
+            )
         if left := actor.left(mark):
             return ReadBack(False, f"the name server of the fault is still there: {join(left)}")
         if resolver.file(mark).exists():
             return ReadBack(False, f"the file {resolver.file(mark)} is still there")
-        asked = f"names are asked of {join(captured['upstreams'])} again"
+        asked = f"DNS lookups go to {join(captured['upstreams'])} again"
         if captured["way"] != "restart":
             return ReadBack(True, asked)
         answer: ReadBack = driver.running(node, captured)

@@ -42,7 +42,7 @@ class OnData(Fault):
         unit="duration",
         help="Grace period before SIGKILL, at most 2s at rollback.",
     )
-    watch: float = param(1.0, unit="duration", help="Time to check that the node stays up after the start.")
+    watch: float = param(1.0, unit="duration", help="How long the node must stay up after it starts.")
 
     breaks: ClassVar[Part] = "Disks and files"
     setup: ClassVar[float] = 60.0
@@ -76,7 +76,7 @@ class OnData(Fault):
         if pids := writers(Path(directory)):
             raise EngineError(
                 f"{directory} is in use by {describe(pids[0])} too, so its files were left alone.",
-                "Name a directory that is the node's alone.",
+                "Choose a directory that only this node uses.",
             )
 
     def start(self, driver: Any, node: Node, captured: Captured) -> str:
@@ -84,10 +84,10 @@ class OnData(Fault):
         try:
             driver.start(node, captured)
         except EngineError as error:
-            return f"{node.name} does not start on what it finds: {error}"
+            return f"{node.name} does not start with the changed files: {error}"
         if self.lives(driver, node, captured):
             return ""
-        return f"{node.name} ended when it saw its files"
+        return f"{node.name} exited after starting with the changed files"
 
     def lives(self, driver: Any, node: Node, captured: Captured) -> bool:
         """Whether the node runs for `watch` seconds."""
@@ -119,7 +119,7 @@ class OnFiles(OnData):
     """The base of faults that damage files in a copy of the directory, which takes its place for a while."""
 
     files: list[str] = param(["*"], unit="paths", help="File patterns, for example *.wal or wal/*.")
-    count: int = param(1, help="Number of files. 0: all.", least=0)
+    count: int = param(1, help="Number of files. Enter 0 for all.", least=0)
     keep: bool = param(
         False, help="Keep the corrupted files at rollback, to see whether the node repairs them."
     )
@@ -137,7 +137,7 @@ class OnFiles(OnData):
     def consider(self, directory: Path, size: int) -> None:
         if not self.matching(directory):
             raise _NotYet(
-                f"No file with anything in it matches {' '.join(self.files)} in {directory}.",
+                f"No non-empty file matches {' '.join(self.files)} in {directory}.",
                 "Correct `files`, or write some data first.",
             )
 
@@ -176,7 +176,9 @@ class OnFiles(OnData):
             if (not self.count or len(hit) < self.count) and self.damage(path):
                 hit.append(str(path.relative_to(directory)))
         if not hit:
-            raise EngineError(f"When it was stopped, no file of it matched {' '.join(self.files)} any more.")
+            raise EngineError(
+                f"After the node was stopped, none of its files matched {' '.join(self.files)}."
+            )
         return hit
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
@@ -224,7 +226,7 @@ class OnFiles(OnData):
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         aside = self.aside(captured, mark)
         if aside.left():
-            return ReadBack(False, f"what was put aside of {aside.directory} is still beside it")
+            return ReadBack(False, f"the backup of {aside.directory} still exists")
         try:
             original = aside.directory.stat().st_ino == captured["data"]["inode"]
         except OSError as error:
@@ -233,12 +235,12 @@ class OnFiles(OnData):
         if not answer.gone:
             return answer
         if original:
-            return ReadBack(True, f"{answer.text}, on the files that it had")
+            return ReadBack(True, f"{answer.text}, with its original files")
         now = f"{answer.text}, on the damaged files"
         if self.keep:
             return ReadBack(True, now)
         # damage may be left in these files, so a person must check them
-        return ReadBack(None, f"{now}; on those that it had before it did not stay up")
+        return ReadBack(None, f"{now}; it did not stay up with its original files")
 
 
 def _holds(path: Path) -> bool:

@@ -40,7 +40,10 @@ class Action(Fault):
     verify: str = param(
         "",
         privilege="function",
-        help="Function that verifies the rollback. Without it, the node gets no further faults.",
+        help=(
+            "Function that verifies the rollback. "
+            "Without it, the rollback stays unverified, which blocks further faults on the node."
+        ),
     )
     verify_arguments: Json = param({}, help="Arguments of the verification.")
     tolerance: str = param(
@@ -56,10 +59,10 @@ class Action(Fault):
         for name in ("action", "rollback", "verify"):
             value = getattr(self, name)
             if value and not NAME.fullmatch(value):
-                raise ValueError(f"{name}: {value!r} is no function; write it as module.function")
+                raise ValueError(f"{name}: {value!r} is not a function; write it as module.function")
         for name in ("action", "rollback"):
             if not getattr(self, name):
-                raise ValueError(f"{name} is missing: a fault carries its own undo")
+                raise ValueError(f"{name} is missing: every fault needs an action and a rollback")
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"{self.action} on {join(nodes)}"
@@ -96,7 +99,9 @@ class Action(Fault):
         if left := actor.left(mark):
             return ReadBack(False, f"{self.action} still runs: {join(left)}")
         if not self.verify:
-            raise EngineError(f"{self.rollback} was called, but no verify function says what became of it.")
+            raise EngineError(
+                f"{self.rollback} was called, but there is no verify function to confirm that it worked."
+            )
         within, returned = driver.look(captured, _call(self.verify, self.verify_arguments), self._wanted())
         return ReadBack(within, f"{self.verify} returned {returned!r}")
 

@@ -11,7 +11,7 @@ from engine.text import join
 
 @dataclass(frozen=True)
 class AddMember(Fault):
-    """Add a voting member that never responds, which raises the majority.
+    """Add a voting member that never responds, which raises the number of votes needed for a majority.
 
     Three nodes need two for a majority, four need three. The member is removed at the end, which needs a
     majority: chaosboard retries until it succeeds.

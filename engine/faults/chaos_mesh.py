@@ -48,19 +48,15 @@ class ChaosMesh(ClusterFault):
         kind, spec = self.resource.get("kind"), self.resource.get("spec")
         if kind not in KINDS:
             raise ValueError(
-                f"{kind!r} is no kind of Chaos Mesh that hits pods; there are {', '.join(KINDS)}"
+                f"{kind!r} is not a Chaos Mesh kind that targets pods; use one of {', '.join(KINDS)}"
             )
         if not isinstance(spec, Mapping) or not spec:
             raise ValueError(f"the {kind} needs its spec, as in {{action: pod-failure}}")
         if taken := [name for name in RESERVED_FIELDS if name in spec]:
-            raise ValueError(
-                f"leave {join(taken)} out of spec: it hits the pod of the node, as long as the fault lasts"
-            )
+            raise ValueError(f"leave {join(taken)} out of spec: chaosboard sets the pod and the duration")
         extra = set(self.resource) - {"apiVersion", "kind", "metadata", "spec"}
         if extra:
-            raise ValueError(
-                f"{join(sorted(extra))} is no part of a resource; there are kind, metadata and spec"
-            )
+            raise ValueError(f"{join(sorted(extra))} is not part of a resource; use kind, metadata and spec")
 
     def why_not_supported(self, target: Target) -> list[str]:
         return [*super().why_not_supported(target), *filter(None, [self._why_others_are_hit()])]

@@ -18,7 +18,7 @@ from engine.text import join
 class ClockSkew(_ClockFault):
     """Restart the process with a wrong clock. Containers and Go programs keep running.
 
-    A process started with FAKETIME_TIMESTAMP_FILE is not restarted. It follows when libfaketime reads that
+    A process started with FAKETIME_TIMESTAMP_FILE is not restarted. Its clock changes when libfaketime reads that
     file again, by default within 10 s.
     """
 
@@ -40,7 +40,7 @@ class ClockSkew(_ClockFault):
         if self.clock == "monotonic" and self.rate != 1:
             raise ValueError("a monotonic clock keeps its rate; leave out `rate`")
         if self.clock == "monotonic" and not float(self.by).is_integer():
-            raise ValueError("a monotonic clock is set by whole seconds")
+            raise ValueError("a monotonic clock can only be shifted by whole seconds")
 
     def line(self, nodes: Sequence[str]) -> str:
         clock = "monotonic clock" if self.clock == "monotonic" else "clock"
@@ -81,4 +81,6 @@ class ClockSkew(_ClockFault):
         )
         pids = wrapping.carrying(lambda pid: time_spaces.carries(pid, mark))
         if not any(time_spaces.moved(pid, captured["space"]) for pid in pids):
-            raise EngineError(f"The kernel gave {node.name} no clock of its own.", "It may be too old.")
+            raise EngineError(
+                f"The kernel could not give {node.name} its own clock.", "The kernel may be too old."
+            )

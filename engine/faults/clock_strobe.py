@@ -75,5 +75,7 @@ class ClockStrobe(_ClockFault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if left := actor.left(mark):
-            return ReadBack(False, f"what moves the clock of {node.name} is still there: {join(left)}")
+            return ReadBack(
+                False, f"the process that shifts the clock of {node.name} is still running: {join(left)}"
+            )
         return super().read_back(driver, node, captured, mark)

@@ -34,7 +34,10 @@ class CorruptFiles(OnFiles):
         most=MAX_BYTES,
     )
     share: float | None = param(
-        None, unit="share", help="Share of bytes to corrupt instead, at most a million.", most=1
+        None,
+        unit="share",
+        help="Share of bytes to corrupt, instead of a fixed number. At most a million bytes are changed.",
+        most=1,
     )
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -27,7 +27,7 @@ START_TIMEOUT = 0.2  # seconds in which a program that does not work ends
 
 @dataclass(frozen=True)
 class Cpu(Fault):
-    """Put CPU load on the node's host; on a container, within its limits."""
+    """Put CPU load on the node's host. In a container, the load stays within the container's limits."""
 
     title = "CPU load"
     wording = Wording(of_nodes="short of CPU")
@@ -58,8 +58,8 @@ class Cpu(Fault):
         load = self.load * self._workers()
         if loaded and loaded + load > here:
             raise Refused(
-                f"Another fault loads {loaded:g} of the {here} processors of {host} already, and "
-                f"{load:g} more is more than there are.",
+                f"Another fault already loads {loaded:g} of the {here} processors of {host}, which "
+                f"leaves no room for {load:g} more.",
                 "Wait for the rollback, or reduce the load.",
             )
         return {"load": load, "groups": container_groups(driver, node)}
@@ -96,7 +96,7 @@ class Cpu(Fault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if left := actor.left(mark):
-            return ReadBack(False, f"what loads the processors is still there: {join(left)}")
+            return ReadBack(False, f"the CPU load is still running: {join(left)}")
         return ReadBack(True, "nothing loads the processors any more")
 
 
@@ -116,7 +116,9 @@ def _settle(at_work: "list[subprocess.Popen[bytes]]") -> None:
     end = time.monotonic() + START_TIMEOUT
     while time.monotonic() < end:
         if failed := [child for child in at_work if child.poll() is not None]:
-            raise EngineError(f"What should load the processors ended at once: {failed[0].args!r}.")
+            raise EngineError(
+                f"The process that generates the CPU load exited immediately: {failed[0].args!r}."
+            )
         time.sleep(0.01)
 
 

@@ -79,7 +79,7 @@ class CrashLoop(Fault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if left := actor.left(mark):
-            return ReadBack(False, f"what kills {node.name} is still there: {join(left)}")
+            return ReadBack(False, f"the process that kills {node.name} is still running: {join(left)}")
         answer: ReadBack = driver.works(node, captured)
         return answer
 

@@ -28,7 +28,7 @@ MAX_REQUESTS = 500  # that are recorded
 
 @dataclass(frozen=True)
 class Deploy(_ManagedRestart):
-    """Restart the node while it has work open, with the signal and grace time of its manager.
+    """Restart the node while it has work in progress, with its process manager's stop signal and grace period.
 
     For a pod it is a rollout of its Deployment or StatefulSet, which ends when two pods are replaced.
     """
@@ -38,8 +38,13 @@ class Deploy(_ManagedRestart):
     traits = FaultTrait.RESTARTS
     ending_verb = "restarts"
 
-    after: float = param(0.0, unit="duration", help="Least wait before the signal.", most=10.0)
-    wait: float = param(3.0, unit="duration", help="Longest further wait for an open request.", most=10.0)
+    after: float = param(0.0, unit="duration", help="Minimum wait before the stop signal is sent.", most=10.0)
+    wait: float = param(
+        3.0,
+        unit="duration",
+        help="How much longer to wait for a request to be in progress before the signal is sent.",
+        most=10.0,
+    )
     backlog: float = param(0.0, unit="duration", help="Pause the node first, so that jobs pile up.", most=5.0)
 
     measures: ClassVar[str] = "whether the process has ended"

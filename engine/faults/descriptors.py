@@ -38,7 +38,9 @@ class Descriptors(Fault):
 
     @classmethod
     def why_not_here(cls) -> str:
-        return "" if sys.platform == "linux" else "Only Linux lets the limits of another process be changed."
+        return (
+            "" if sys.platform == "linux" else "The limits of another process can only be changed on Linux."
+        )
 
     def capture(self, driver: Any, node: Node) -> Captured:
         """The limits [soft, hard] of each process, and its lower soft limit.
@@ -56,7 +58,7 @@ class Descriptors(Fault):
                 continue
             except PermissionError:
                 raise Refused(
-                    f"The limits of {describe(pid)} belong to another user.",
+                    f"Can't change the limits of {describe(pid)}: it belongs to another user.",
                     "Run chaosboard as that user, or as root with CAP_SYS_RESOURCE.",
                 ) from None
         if not limits:

@@ -23,7 +23,9 @@ class DetachReplica(Fault):
     """
 
     data_warning = DataWarning(
-        "stops the replicas of", "All their clients read old data meanwhile.", "stops the replicas"
+        "stops the replicas of",
+        "All clients of these replicas read stale data during the fault.",
+        "stops the replicas",
     )
 
     nodes: list[str] = param(["followers"], unit="names", help="Followers, or names of replicas.")

@@ -31,7 +31,7 @@ POLL_INTERVAL = 0.05  # seconds
 
 @dataclass(frozen=True, kw_only=True)
 class DiskFill(Fault):
-    """Fill the disk with one large file; of a container, the disk under one of its own directories."""
+    """Fill the disk with one large file. For a container, choose a directory inside it."""
 
     title = "Fill the disk"
     wording = Wording(of_nodes="short of disk space")
@@ -77,7 +77,9 @@ class DiskFill(Fault):
         free, left = reserves.disk_free(where), self.leave
         size = int(free - (reserves.disk_kept(where) if left is None else left))
         if size <= 0:
-            raise Refused(f"Only {reserves.about(free)} are free in {where}: nothing is left to be filled.")
+            raise Refused(
+                f"Only {reserves.about(free)} are free in {where}, so there is nothing left to fill."
+            )
         return size
 
     def _size_within(self, pid: int, name: str) -> int:
@@ -91,7 +93,7 @@ class DiskFill(Fault):
             raise Refused(
                 f"{self.directory} of {name} has {reserves.about(free)} free, and {reserves.about(kept)} must remain "
                 "for its host and other containers.",
-                "Take less, or choose a directory on a volume of its own.",
+                "Use a smaller size, or choose a directory on a volume of its own.",
             )
         return size
 
@@ -163,7 +165,7 @@ def _nameless(directory: int) -> int:
             os.unlink(name)
         except OSError as error:
             raise Refused(
-                f"No file can be made there: {error.strerror}.", "Choose another directory."
+                f"Can't create a file there: {error.strerror}.", "Choose another directory."
             ) from None
         return file
 

@@ -27,8 +27,8 @@ class Exec(Fault):
     undo: list[str] = param(
         [], privilege="program", help="Command that rolls it back. Must be safe to run twice."
     )
-    needs_no_undo: bool = param(False, help="nothing of it remains when the command has ended")
-    within: float = param(10.0, unit="duration", help="how long each command may take", least=0.1, most=60)
+    needs_no_undo: bool = param(False, help="The command leaves nothing behind, so it needs no rollback.")
+    within: float = param(10.0, unit="duration", help="Timeout of each command.", least=0.1, most=60)
 
     breaks: ClassVar[Part] = "Custom"
     needs: ClassVar[type] = CanExec

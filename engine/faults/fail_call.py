@@ -16,7 +16,7 @@ class FailCall(_LinkFault):
     """Fail one call, such as INSERT INTO orders, and let all others pass.
 
     It names the calls of HTTP, gRPC, PostgreSQL, MySQL, Redis, MongoDB and SMTP without TLS, and of HTTPS with `trust`.
-    In the mode each, the journeys send one request at a time, and each of their calls fails in turn.
+    With `each`, the journeys send one request at a time, and each of their calls fails in turn.
     That uses at most a quarter of the duration.
     """
 
@@ -27,27 +27,32 @@ class FailCall(_LinkFault):
     measures: ClassVar[str] = "requests hit"
 
     call: str = param(
-        "", help="Name of the call, as the tab Calls of an assessment shows it. Empty for any call."
+        "", help="Name of the call, as shown in an assessment's Calls tab. Leave empty for any call."
     )
     failure: str = param(REQUEST_LOST, help="How the call fails.", choices=CALL_FAULTS)
     share: float = param(1.0, unit="share", help="Share of these calls that fail.", most=1.0)
     each: bool = param(
-        False, help="Fail each call of each journey in turn, in all four ways. Needs the called service."
+        False,
+        help="Fail each call of each journey in turn, in all four ways. Set `to` to the service that is called.",
     )
     only: list[str] = param(
-        [], unit="paths", help="With each: repeat only these entries of a finding's shown_by."
+        [],
+        unit="paths",
+        help="With `each`, test only these calls. Copy them from a finding's `shown_by` list.",
     )
     skip: list[str] = param(
-        [], unit="paths", help="With each: leave out these entries, written as in shown_by."
+        [], unit="paths", help="With `each`, skip these calls. Write them as in a finding's `shown_by` list."
     )
-    continues: bool = param(False, help="With each: an earlier run has tried the entries of skip.")
+    continues: bool = param(
+        False, help="With `each`, count the calls in `skip` as already tested by an earlier run."
+    )
 
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.each and (self.call or not self.to):
-            raise ValueError("each tries all calls to one service. Set `to`, and remove `call`.")
+            raise ValueError("`each` tests all calls to one service. Set `to`, and remove `call`.")
         if given := [name for name in ("only", "skip", "continues") if vars(self)[name] and not self.each]:
-            raise ValueError(f"{given[0]} narrows `each`. Set each: true, or name one `call`.")
+            raise ValueError(f"{given[0]} works only with `each`. Set each: true, or name one `call`.")
 
     @property
     def takes_over(self) -> bool:
@@ -67,4 +72,4 @@ class FailCall(_LinkFault):
         return f"Can't read the calls to {to.name}: they use TLS."
 
     def why_not_extend(self, captured: Captured) -> str:
-        return "It follows each connection from its start."
+        return "This fault must see each connection from the moment it opens."

@@ -34,7 +34,9 @@ class FailWrites(Fault):
     title = "No space left"
     wording = Wording(of_nodes="out of disk space")
     data_warning = DataWarning(
-        "fails the disk writes of", "A weak service may destroy its files.", "fails the disk writes"
+        "fails the disk writes of",
+        "A service that handles write errors badly may corrupt its files.",
+        "fails the disk writes",
     )
 
     directories: list[str] = param([], unit="paths", help="Only files below these directories. Default: all.")
@@ -64,7 +66,8 @@ class FailWrites(Fault):
         captured = dict(driver.capture(node))
         if tracer := failed_writes.tracer_of(driver.family(captured)[0]["pid"]):
             raise Refused(
-                f"Can't fail the writes of {node.name}: pid {tracer} traces it.", "Detach that debugger."
+                f"Can't fail the writes of {node.name}: pid {tracer} is already tracing it.",
+                "Detach that debugger.",
             )
         return captured
 

@@ -44,7 +44,9 @@ class FullDisk(OnData):
     def consider(self, directory: Path, size: int) -> None:
         needed, free = self._needed(directory), _free_memory()
         if needed > self.largest:
-            raise Refused(f"The files in {directory} are larger than they look.", "Raise `largest`.")
+            raise Refused(
+                f"The files in {directory} need more space than their reported size.", "Raise `largest`."
+            )
         if needed > free / 2:
             raise Refused(f"{directory} would take more than half of the memory that is free on this host.")
 
@@ -88,7 +90,7 @@ class FullDisk(OnData):
         if places := memory_disks.ours(mark):
             return ReadBack(False, f"{memory_disks.source(mark)} is still mounted on {places[-1]}")
         if aside.left():
-            return ReadBack(False, f"what was put aside of {aside.directory} is still beside it")
+            return ReadBack(False, f"the backup of {aside.directory} still exists")
         if not aside.directory.is_dir():
             return ReadBack(False, f"{aside.directory} is not there")
         runs: ReadBack = driver.running(node, captured)

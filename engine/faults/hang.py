@@ -21,11 +21,12 @@ class Hang(_LinkFault):
 
     at: str = param(
         "read",
-        help="With connect, new connections get no answer either, which tests connect timeouts.",
+        help="Choose connect to make new connections hang too, which tests connect timeouts.",
         choices=("read", "connect"),
     )
     first_only: bool = param(
-        False, help="Hold only the first connection with a call, and let all others pass."
+        False,
+        help="Make only the first connection that carries a call hang. All other connections work normally.",
     )
 
     asks: ClassVar[str] = "hanging"
@@ -34,7 +35,9 @@ class Hang(_LinkFault):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.first_only and self.at == "connect":
-            raise ValueError("first_only holds one call, and not attempts to connect. Remove it, or `at`.")
+            raise ValueError(
+                "`first_only` applies to calls, not to connection attempts. Remove either `first_only` or `at`."
+            )
 
     def question(self, duration: float) -> str:
         return "unreachable" if self.at == "connect" else self.asks

@@ -101,7 +101,7 @@ class Io(Fault):
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         files = map(str, _files(Path(captured["directory"]), mark))
         if left := [*actor.left(mark), *files]:
-            return ReadBack(False, f"what keeps the disk busy is still there: {join(left)}")
+            return ReadBack(False, f"the disk load is still running: {join(left)}")
         return ReadBack(True, "nothing writes any more, and its files are removed")
 
 

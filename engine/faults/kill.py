@@ -38,7 +38,9 @@ class Kill(Fault):
         numbers = {str(int(value)): key for key, value in SIGNALS.items()}
         name = numbers.get(name, name)
         if name not in SIGNALS:
-            raise ValueError(f"{self.signal!r} is not a signal that kills; try KILL, TERM, INT, HUP or SEGV")
+            raise ValueError(
+                f"{self.signal!r} does not terminate a process; try KILL, TERM, INT, HUP or SEGV"
+            )
         object.__setattr__(self, "signal", name)
 
     def required(self) -> Needs:
@@ -108,5 +110,5 @@ class Kill(Fault):
 
     def read_back(self, driver: CanKill, node: Node, captured: Captured, mark: str) -> ReadBack:
         if self.keep_down and (left := actor.left(mark)):
-            return ReadBack(False, f"what keeps {node.name} down is still there: {join(left)}")
+            return ReadBack(False, f"the process that keeps {node.name} down is still running: {join(left)}")
         return driver.works(node, captured)

@@ -29,7 +29,7 @@ class KillProcess(Fault):
     signal: str = param(
         "KILL", help="Signal to send.", choices=("KILL", "TERM", "INT", "HUP", "QUIT", "SEGV")
     )
-    grace: float = param(10.0, unit="duration", help="Grace period of a restart before SIGKILL.")
+    grace: float = param(10.0, unit="duration", help="How long a restart waits before it sends SIGKILL.")
 
     needs: ClassVar[Needs] = Either(((Contained, Restart), (Shell, Restart)))
     measures: ClassVar[str] = "whether the processes have ended"
@@ -43,9 +43,12 @@ class KillProcess(Fault):
         is_main, victims = self._meant(driver, captured)
         if not victims:
             if is_main:
-                raise Refused(f"“{self.process}” is the main process of {node.name}.", "Use the fault kill.")
+                raise Refused(
+                    f"“{self.process}” is the main process of {node.name}.", "Use the fault `kill` instead."
+                )
             raise _NotYet(
-                f"No process “{self.process}” runs in {node.name}.", "Check them with `ps` in the container."
+                f"No process “{self.process}” runs in {node.name}.",
+                "List the processes with `ps` in the container.",
             )
         return {**captured, "victims": victims}
 

@@ -28,7 +28,7 @@ class Latency(_ShapingFault):
     )
     direction: str = param(
         "both",
-        help="Delayed direction. With both, a round trip gets the delay twice.",
+        help="Which direction to delay. If both are delayed, a round trip gets the delay twice.",
         choices=("both", "to-node", "from-node"),
     )
 

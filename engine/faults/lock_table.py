@@ -16,7 +16,7 @@ from engine.text import join
 
 @dataclass(frozen=True)
 class LockTable(Fault):
-    """Hold a lock on a table, so that all clients wait to write it. Reads go on.
+    """Hold a lock on a table, so that all writes to it wait. Reads continue.
 
     It uses the login of the service's connection, and needs no driver. In Redis, all writes are paused.
     The lock ends with chaosboard's connection, and the pause within a second. Sentinel may fail over during a pause.
@@ -24,11 +24,11 @@ class LockTable(Fault):
 
     title = "Lock a table"
     wording = Wording(of_nodes="locked")
-    data_warning = DataWarning("locks", "The writes of all clients wait meanwhile.")
+    data_warning = DataWarning("locks", "The writes of all clients are blocked during the fault.")
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
-    table: str = param("", help="Table, as in orders or shop.orders. Empty for Redis.")
-    database: str = param("", help="Database. Default: that of the service's connection.")
+    table: str = param("", help="Table, as in orders or shop.orders. Leave empty for Redis.")
+    database: str = param("", help="Database. Default: the database of the service's connection.")
 
     asks: ClassVar[str] = "locked"
     breaks: ClassVar[Part] = "Cluster"
@@ -74,4 +74,4 @@ class LockTable(Fault):
     def read_back(self, driver: Lock, node: Node, captured: Captured, mark: str) -> ReadBack:
         if actor.left(mark) or driver.is_locked(captured, mark):
             return ReadBack(False, f"writes to {self.table or node.name} still wait")
-        return ReadBack(True, f"{self.table or node.name} takes writes again")
+        return ReadBack(True, f"{self.table or node.name} accepts writes again")

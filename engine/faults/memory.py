@@ -33,7 +33,7 @@ ACTS_AFTER = 5.0  # seconds until the fault counts as active, even if not all me
 
 @dataclass(frozen=True)
 class Memory(Fault):
-    """Use up memory on the node's host, within a safe limit; on a container, within its own."""
+    """Use up memory on the node's host, within a safe limit. In a container, the container's limit applies."""
 
     title = "Memory pressure"
     wording = Wording(of_nodes="short of memory")
@@ -102,8 +102,8 @@ class Memory(Fault):
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         if left := [*actor.left(mark), *cgroups.left(mark)]:
-            return ReadBack(False, f"what holds the memory is still there: {join(left)}")
-        return ReadBack(True, "the memory is given back")
+            return ReadBack(False, f"the process that holds the memory is still running: {join(left)}")
+        return ReadBack(True, "the memory is released")
 
 
 class _Hoard:

@@ -47,4 +47,4 @@ class MoveAddress(_LinkFault):
         return effect
 
     def why_not_extend(self, captured: Captured) -> str:
-        return "It chose its connections at the injection."
+        return "This fault affects only the connections that were open when it was injected."

@@ -64,12 +64,15 @@ class Partition(_PacketFault):
     ports: list[str] = param([], unit="names", help="Only block these ports, for example 2380.")
     answer: str = param(
         "silence",
-        help="Response to blocked packets: silence, reset (TCP) or unreachable (ICMP). Other than silence needs kernel rules.",
+        help="Response to blocked packets: silence, reset (TCP) or unreachable (ICMP). The last two need firewall rules.",
         choices=tuple(ANSWERS),
     )
     coordinator: str = param(
         "auto",
-        help="Link from cut-off nodes to Sentinels or Patroni's etcd: cut, keep, or auto (cut, unless links or ports are set).",
+        help=(
+            "Whether isolated nodes also lose Sentinels or Patroni's etcd: cut, keep or auto. "
+            "auto cuts unless links or ports are set."
+        ),
         choices=("auto", "cut", "keep"),
     )
 
@@ -85,9 +88,11 @@ class Partition(_PacketFault):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.to and (self.topology or self.links or self.ports):
-            raise ValueError("to selects the link itself. Remove topology, links and ports.")
+            raise ValueError("`to` already selects the link. Remove topology, links and ports.")
         if self.coordinator == "cut" and self.between == "clients" and not (self.topology or self.links):
-            raise ValueError("coordinator needs a cut between nodes. Add a topology, or set `to` instead.")
+            raise ValueError(
+                "`coordinator` needs a partition between nodes. Add a topology, or set `to` instead."
+            )
         if wrong := [word for word in self._ports() if not word.isdecimal() or not 0 < int(word) < 65536]:
             raise ValueError(f"ports: {wrong[0]!r} is not a port. Enter a number from 1 to 65535.")
 
@@ -229,7 +234,9 @@ class _TopologyPartition(Partition):
         super().__post_init__()
         Topology.read(self.topology, self.links)
         if (self.nodes, self.between, self.direction) != (["one"], "clients", "both"):
-            raise ValueError("A topology selects the links itself. Remove nodes, between and direction.")
+            raise ValueError(
+                "A topology already selects the links. Remove `nodes`, `between` and `direction`."
+            )
 
     @property
     def _topology(self) -> Topology:

@@ -31,7 +31,7 @@ _TURNED_OFF = (
 
 @dataclass(frozen=True)
 class ReadOnly(Fault):
-    """End the sessions of a user, and make new ones read-only for a moment. They stay so until they close.
+    """End the sessions of a user, and make new ones read-only for a moment. They stay read-only until they close.
 
     It changes a setting of the store, so it also works with TLS. In PostgreSQL it hits all clients of that user in one
     database, and behind a pooler the pooler's sessions. In MySQL it needs a user or a database, and the setting reaches
@@ -43,17 +43,18 @@ class ReadOnly(Fault):
     wording = Wording(of_nodes="read-only")
     data_warning = DataWarning(
         "changes a setting of",
-        "Other clients of its database may lose their sessions and be refused too. "
-        "In MySQL and MariaDB, so may all that connect to the server during the fault.",
+        "Other clients of this database may also lose their sessions and have writes refused. "
+        "In MySQL and MariaDB, this can affect any client that connects during the fault.",
         "changes a setting",
     )
 
     nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
     user: str = param(
-        "", help="The application's user. Default: the service's login, in MySQL all users of the database."
+        "",
+        help="The application's user. Default: the service's login, or in MySQL all users of the database.",
     )
-    database: str = param("", help="Database. Default: that of the service's connection.")
-    lasts: float = param(3.0, unit="duration", least=0.1, help="Time in which new sessions are read-only.")
+    database: str = param("", help="Database. Default: the database of the service's connection.")
+    lasts: float = param(3.0, unit="duration", least=0.1, help="How long new sessions are opened read-only.")
 
     asks: ClassVar[str] = "read-only"
     breaks: ClassVar[Part] = "Cluster"

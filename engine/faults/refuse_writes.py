@@ -14,7 +14,7 @@ from engine.target.disturbances import LinkDisturbance
 
 @dataclass(frozen=True)
 class RefuseWrites(_LinkFault):
-    """Lead new connections to a read-only node for a moment, as a failover does. They stay read-only until they close.
+    """Make new connections read-only for a moment, as after a failover. They stay read-only until they close.
 
     For PostgreSQL, MySQL and Redis without TLS. It needs no login, and changes nothing in the store.
     Open connections are reset at the start, and the read-only ones at the rollback.
@@ -26,7 +26,9 @@ class RefuseWrites(_LinkFault):
     breaks: ClassVar[Part] = "Requests"
     measures: ClassVar[str] = "writes refused"
 
-    lasts: float = param(3.0, unit="duration", least=0.1, help="Time in which new connections are read-only.")
+    lasts: float = param(
+        3.0, unit="duration", least=0.1, help="How long new connections are opened read-only."
+    )
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
 
     def question(self, duration: float) -> str:
@@ -46,4 +48,4 @@ class RefuseWrites(_LinkFault):
         return Effect(True, NOTHING_TO_HIT) if self.may_miss and effect.holds and effect.hits == 0 else effect
 
     def why_not_extend(self, captured: Captured) -> str:
-        return "It chose its connections at the injection."
+        return "This fault affects only the connections that were open when it was injected."

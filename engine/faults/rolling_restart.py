@@ -28,7 +28,9 @@ class RollingRestart(Fault):
     traits = FaultTrait.RESTARTS
     ending_verb = "restarts"
 
-    nodes: list[str] = param(["all"], unit="names", help="Nodes to restart, in the order of the service.")
+    nodes: list[str] = param(
+        ["all"], unit="names", help="Nodes to restart, in the order in which the service lists them."
+    )
     grace: float = param(5.0, unit="duration", help="Grace period before SIGKILL.")
     pause: float = param(
         1.0, unit="duration", help="How long a node must be healthy before the next restart."

@@ -11,7 +11,7 @@ from engine.target.disturbances import LinkDisturbance
 class SlowClose(_LinkFault):
     """Delay closing of connections. Data still arrives on time."""
 
-    delay: float = param(1.0, unit="duration", help="Delay of the close.", most=3600.0)
+    delay: float = param(1.0, unit="duration", help="How long to delay closing each connection.", most=3600.0)
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"close connections {self.whom(nodes)} {units.show(self.delay, 'duration')} late"

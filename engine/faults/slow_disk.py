@@ -21,9 +21,11 @@ class SlowDisk(Fault):
 
     traits = FaultTrait.SLOWS
 
-    rate: float = param(2.0**20, unit="size", help="Bytes per second, each for reads and writes.", least=4096)
+    rate: float = param(
+        2.0**20, unit="size", help="Bytes per second, for reads and writes separately.", least=4096
+    )
     operations: int | None = param(
-        None, help="Operations per second, each for reads and writes. Default: unlimited.", least=1
+        None, help="Operations per second, for reads and writes separately. Default: unlimited.", least=1
     )
 
     breaks: ClassVar[Part] = "Disks and files"

@@ -34,7 +34,7 @@ class Throttle(Fault):
 
     cpu: float | None = param(
         None,
-        help="CPU limit in cores, for example 0.1. Default without a memory limit: 0.1.",
+        help="CPU limit in cores, for example 0.1. If neither limit is set, the default is 0.1.",
         least=0.01,
     )
     memory: float | None = param(

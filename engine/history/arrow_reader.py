@@ -45,7 +45,7 @@ def read(path: Path) -> Columns:
     """
     file_schema = _schema(path)
     if file_schema is not None and not file_schema.equals(schema()):
-        _refuse(f"has not the columns {', '.join(schema().names)}")
+        _refuse(f"lacks the columns {', '.join(schema().names)}")
     reader = _Reader([batch.column(0).to_numpy() for batch in _batches(path, ["index"])])
     reader.take(_batches(path, REST))
     return reader.columns()

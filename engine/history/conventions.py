@@ -92,7 +92,7 @@ def _with_keys(events: Events) -> Events:
         if not isinstance(parts, list) or len(parts) not in (2, 3):
             continue  # an error in the place of the value
         if isinstance(parts[0], list | dict):
-            message = f"the key in front of the value must be a text or a number, not {parts[0]!r}"
+            message = f"the key in front of the value must be a string or a number, not {parts[0]!r}"
             bad(events.line[row], message)
         key[row] = events.keys.code(parts[0])
         value[row] = events.values.code(parts[1:] if events.f[row] == cas and len(parts) == 3 else parts[1])

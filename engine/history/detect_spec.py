@@ -26,7 +26,9 @@ def detect(history: History) -> str:
     if names <= {"add", "read"}:
         return _of_additions(history)
     listed = ", ".join(sorted(names))
-    raise BadInput([Problem("spec", f"cannot be told from the operations {listed}; choose one with --spec")])
+    raise BadInput(
+        [Problem("spec", f"cannot be detected from the operations {listed}; choose one with --spec")]
+    )
 
 
 _BY_NAMES = {
@@ -68,7 +70,7 @@ def _of_additions(history: History) -> str:
         return "set"
     if only_reads:
         raise BadInput(
-            [Problem("spec", "cannot be told from reads alone; choose counter or register with --spec")]
+            [Problem("spec", "cannot be detected from reads alone; choose counter or register with --spec")]
         )
     return "counter"
 
@@ -77,7 +79,7 @@ def taken_for(spec: str, specs: Iterable[str]) -> Problem:
     """What to add to the errors about a history whose spec was detected."""
     return Problem(
         "spec",
-        f"The history was taken for {spec}. If that is wrong, choose one with --spec: {', '.join(specs)}.",
+        f"The data model was detected as {spec}. If that is wrong, choose one with --spec: {', '.join(specs)}.",
     )
 
 

@@ -125,7 +125,7 @@ def _value(token: Token, tokens: Iterator[Token]) -> Any:
     if kind == "skip":
         _following(line, tokens)
         return _following(line, tokens)
-    bad(line, f"{token_text!r} closes what is not open")
+    bad(line, f"{token_text!r} has no matching opening bracket")
 
 
 def _collection(opened: str, line: int, tokens: Iterator[Token]) -> Any:

@@ -296,7 +296,7 @@ def _check(line: int, event: dict[str, Any]) -> None:
     if not isinstance(event.get("f"), str):
         bad(line, f"f must name the operation, not {event.get('f')!r}")
     if isinstance(event.get("key"), list | dict):
-        bad(line, "key must be a text or a number")
+        bad(line, "key must be a string or a number")
 
 
 def _is_valid(block: Block) -> bool:

@@ -123,7 +123,7 @@ def _chosen(path: Path, names: Sequence[str]) -> str:
             return same[0]
     if len(names) == 1 and not path.is_dir():
         return names[0]
-    _refuse(path, f"has no history; one is called {', '.join(NAMES[:-1])} or {LOG}")
+    _refuse(path, f"has no history; the file must be called {', '.join(NAMES[:-1])} or {LOG}")
 
 
 def _refuse(path: Path | str, message: str) -> NoReturn:

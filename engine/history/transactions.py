@@ -37,13 +37,13 @@ def _micro(op: Op, step: Any, writes: str) -> Micro:
         _bad(op, f'a step is ["r", key, value] or ["{writes}", key, value], not {step!r}')
     f, key, value = step
     if isinstance(key, list | dict):
-        _bad(op, f"the key of a step must be a text or a number, not {key!r}")
+        _bad(op, f"the key of a step must be a string or a number, not {key!r}")
     if f == "r" and writes == "append" and not isinstance(value, list | tuple | None):
         _bad(op, f"what was read of {key!r} must be a list, not {value!r}")
     if f == "r" and writes != "append" and isinstance(value, list | dict | tuple):
-        _bad(op, f"what was read of {key!r} must be a text or a number, not {value!r}")
+        _bad(op, f"what was read of {key!r} must be a string or a number, not {value!r}")
     if f != "r" and isinstance(value, list | dict):
-        _bad(op, f"what is written must be a text or a number, not {value!r}")
+        _bad(op, f"what is written must be a string or a number, not {value!r}")
     return Micro(f, key, value)
 
 

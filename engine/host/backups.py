@@ -97,7 +97,9 @@ class Aside:
         taken = self.folder / f"taken-{time.time_ns()}"  # the child of a killed process may still be copying
         fill(self.directory, taken)
         if differing(manifest(self.directory), manifest(taken, sync=True)):
-            raise EngineError(f"{self.directory} changed while it was copied.", "Is its node stopped?")
+            raise EngineError(
+                f"{self.directory} changed while it was copied.", "Check that the node is stopped."
+            )
         os.rename(taken, self.kept)
 
     def restore(self) -> list[str]:

@@ -191,7 +191,7 @@ def _make(captured: Captured, controller: str, mark: str) -> Path:
     except FileExistsError:  # made for the other controller of the same hierarchy
         return made
     except OSError as error:
-        raise Refused(f"The control group {made} cannot be made: {error.strerror}.") from None
+        raise Refused(f"The control group {made} cannot be created: {error.strerror}.") from None
     before = Path(captured["main"][controller])
     for name in INHERITED_LIMITS if hierarchies.is_v2(made) and before != made.parent else ():
         if (before / name).exists() and (made / name).exists():
@@ -287,4 +287,4 @@ def _write(path: Path, text: str) -> None:
     try:
         path.write_text(text)
     except OSError as error:
-        raise Refused(f"{path} does not take {text.strip()!r}: {error.strerror}.") from None
+        raise Refused(f"{path} does not accept {text.strip()!r}: {error.strerror}.") from None

@@ -43,7 +43,7 @@ def refuse(process: Identity) -> None:
     _place(own.content)
     if _read(process["pid"]).content[:4096] != own.content[:4096] and not is_changed(process):
         raise Refused(
-            f"{processes.short(process['pid'])} has clock functions of another kind, as 32-bit programs have."
+            f"{processes.short(process['pid'])} uses unsupported clock functions. It may be a 32-bit program."
         )
 
 
@@ -86,7 +86,7 @@ def _place(content: bytes) -> int:
     """Where the page has room for our code: after its last byte. Raises Refused."""
     at = -(-len(content.rstrip(b"\0")) // 16) * 16 + 16
     if at + _HEAD.size + len(_CODE) > len(content):
-        raise Refused("The clock functions of this kernel leave no room for a change.")
+        raise Refused("The clock functions of this kernel can't be patched.")
     return at
 
 
@@ -106,9 +106,7 @@ def _write(process: Identity, changes: dict[int, bytes]) -> None:
             except OSError as error:
                 raise EngineError(f"The memory of pid {pid} can't be written: {error.strerror}.") from None
             return
-    raise EngineError(
-        f"pid {pid} asks for the time all the time, so its clock can't be changed.", "Try again."
-    )
+    raise EngineError(f"pid {pid} reads the time constantly, so its clock can't be changed.", "Try again.")
 
 
 def _read(pid: int | str) -> _Page:
@@ -116,7 +114,7 @@ def _read(pid: int | str) -> _Page:
         with open(f"/proc/{pid}/maps") as maps:
             line = next((line for line in maps if line.endswith("[vdso]\n")), None)
         if line is None:
-            raise Refused(f"pid {pid} has no clock functions of the kernel.")
+            raise Refused(f"pid {pid} does not use the kernel's clock functions (vDSO).")
         start, end = (int(text, 16) for text in line.split()[0].split("-"))
         with open(f"/proc/{pid}/mem", "rb", buffering=0) as memory:
             memory.seek(start)

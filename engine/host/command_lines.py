@@ -28,10 +28,7 @@ _SEVERAL_WORDS = ("save", "bind", "replicaof", "client-output-buffer-limit", "oo
 _OWN_NOTES = re.compile(
     r"HAPROXY_(MWORKER\w*|PROCESSES|CLI|MASTER_CLI|CFGFILES|STARTUP_VERSION)=|GUNICORN_(FD|PID)=|NGINX=(\d+;)+\Z"
 )
-REMEDY = (
-    "Name the command that starts it again (restart_command), or control it by its manager, as by the drivers "
-    "systemd and docker."
-)
+REMEDY = "Set restart_command to the command that starts it, or use the systemd or docker driver."
 
 
 class _Hidden(Refused):
@@ -39,7 +36,8 @@ class _Hidden(Refused):
 
     def __init__(self, pid: int) -> None:
         super().__init__(
-            f"{describe(pid)} hides how it was started, so it could not be started again.", REMEDY
+            f"{describe(pid)} hides how it was started, so chaosboard would not be able to restart it.",
+            REMEDY,
         )
 
 

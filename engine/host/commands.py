@@ -47,9 +47,11 @@ _TERMINAL_CODE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]")
 class CommandLine:
     """The parameters of a command."""
 
-    command: list[str] = param(privilege="program", help="Program and arguments. No shell reads them.")
-    cwd: str = param("", help="Directory in which it starts. Default: that of chaosboard.")
-    env: dict[str, str] = param({}, help="More variables, for example {TOKEN: env:SHOP_TOKEN}.")
+    command: list[str] = param(
+        privilege="program", help="Program and arguments. They are not run through a shell."
+    )
+    cwd: str = param("", help="Working directory of the command. Default: chaosboard's working directory.")
+    env: dict[str, str] = param({}, help="Extra environment variables, for example {TOKEN: env:SHOP_TOKEN}.")
 
     def __post_init__(self) -> None:
         if not self.command or not self.command[0]:

@@ -26,11 +26,11 @@ def check(directory: Path, largest: float) -> int:
     if why := _precious(directory):
         raise Refused(
             f"{directory} {why}, so chaosboard never changes it.",
-            "Name the data directory of the node alone.",
+            "Choose a directory that contains only the node's data.",
         )
     if memory_disks.within(directory):
         raise Refused(
-            f"{directory} is a mount point or holds one, so that it cannot be renamed.",
+            f"{directory} is a mount point or contains one, so it cannot be renamed.",
             "Name the directory within it that holds the data.",
         )
     if not os.access(directory.parent, os.W_OK | os.X_OK) or _foreign(directory):
@@ -39,20 +39,20 @@ def check(directory: Path, largest: float) -> int:
     if size > largest:
         raise Refused(f"{directory} holds {_bytes(size)}, more than {_bytes(largest)}.", "Raise `largest`.")
     if (free := shutil.disk_usage(directory).free) < size + MIN_FREE:
-        raise Refused(f"Beside {directory} only {_bytes(free)} are free; its copy needs {_bytes(size)}.")
+        raise Refused(f"A backup of {directory} needs {_bytes(size)}, but only {_bytes(free)} are free.")
     return size
 
 
 def _precious(directory: Path) -> str:
     if len(directory.parts) < 3 or str(directory) in HOST_DIRECTORIES:
-        return "is a directory of the host"
+        return "is a system directory"
     if str(directory).startswith(tuple(f"{top}/" for top in HOST_TREES)):
         return "belongs to the host"
     if directory.parent == Path("/home") or Path.home().is_relative_to(directory):
         return "is a home directory"
     for own in (state.root(), Path(sys.prefix), Path(__file__)):
         if own.resolve().is_relative_to(directory):
-            return "holds chaosboard itself, or what it must remember"
+            return "contains chaosboard itself or its state"
     return ""
 
 

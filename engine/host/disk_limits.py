@@ -109,4 +109,4 @@ def _write(group: Path, disk: str, limits: dict[str, int | None]) -> None:
     except FileNotFoundError:
         return  # the container has ended
     except OSError as error:
-        raise EngineError(f"{group} does not take a limit of disk {disk}: {error.strerror}.") from None
+        raise EngineError(f"{group} does not accept a limit for disk {disk}: {error.strerror}.") from None

@@ -53,10 +53,14 @@ def capture(word: str) -> Captured:
 def refuse_more(had_cpu: float | None, had_memory: int | None, cpu: float | None, memory: int | None) -> None:
     """Raises Refused where a node has no more than `cpu` processors or `memory` bytes already."""
     if cpu is not None and had_cpu is not None and had_cpu <= cpu:
-        raise Refused(f"It may use {had_cpu:g} processors already; {cpu:g} would be no less.")
+        raise Refused(
+            f"The node is already limited to {had_cpu:g} processors, so a limit of {cpu:g} would not throttle it."
+        )
     if memory is not None and had_memory is not None and had_memory <= memory:
         had, wish = units.show(had_memory, "size"), units.show(memory, "size")
-        raise Refused(f"It may use {had} of memory already; {wish} would be no less.")
+        raise Refused(
+            f"The node is already limited to {had} of memory, so a limit of {wish} would not throttle it."
+        )
 
 
 def lower(limits: Captured, cpu: float | None, memory: int | None) -> None:
@@ -160,6 +164,6 @@ def _write(file: Path, text: str) -> None:
         file.write_text(text)
     except OSError as error:
         raise Refused(
-            f"{file} does not take {text.strip()}: {error.strerror}.",
-            "It may hold more memory than that already.",
+            f"{file} does not accept {text.strip()}: {error.strerror}.",
+            "The node may already be using more memory than the limit.",
         ) from None

@@ -101,8 +101,8 @@ def base(group: Path) -> Path:
         return group
     if not is_v2(group.parent):
         raise Refused(
-            f"{group} holds processes and is the uppermost control group to be seen here, so none can be "
-            "made beside it.",
+            "Can't create a control group: "
+            f"{group} is the topmost visible group, and it already contains processes.",
             "Run chaosboard on the host itself, not in a container.",
         )
     return group.parent

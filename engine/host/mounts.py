@@ -105,12 +105,12 @@ def open_directory(pid: int, path: str) -> int:
     Raises Refused or Unreachable.
     """
     if not path.startswith("/"):
-        raise Refused(f"{path} is not an absolute path.", "Write it from the root, as in /var/lib/data.")
+        raise Refused(f"{path} is not an absolute path.", "Enter an absolute path, such as /var/lib/data.")
     libc = ctypes.CDLL(None, use_errno=True)
     try:
         root = os.open(f"/proc/{pid}/root", os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as error:
-        raise Unreachable(f"The files of pid {pid} can't be seen: {error.strerror}.") from None
+        raise Unreachable(f"The files of pid {pid} can't be accessed: {error.strerror}.") from None
     try:
         how = struct.pack("QQQ", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC, 0, _IN_ROOT)
         descriptor = int(libc.syscall(_OPEN_AT, root, path.encode(), how, len(how)))
@@ -142,7 +142,7 @@ def _helper(*words: str) -> None:
     )
     if done.returncode:
         raise EngineError(
-            done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "It did not mount."
+            done.stderr.strip().splitlines()[-1] if done.stderr.strip() else "The mount failed."
         )
 
 
@@ -153,7 +153,7 @@ def _bind(pid: int, source: str, target: str) -> None:
         _fail(f"{source} cannot be mounted")
     _enter(pid)
     if libc.syscall(_MOVE_MOUNT, tree, b"", _AT_FDCWD, target.encode(), _FROM_EMPTY_PATH) < 0:
-        _fail(f"{source} cannot be laid over {target}")
+        _fail(f"{source} cannot be mounted over {target}")
 
 
 def _unbind(pid: int, mark: str) -> None:

@@ -58,8 +58,8 @@ def free_address(pid: int) -> str:
         return namespaces.in_thread(choose)
     except OSError as error:
         raise Refused(
-            f"No loopback address is free for a name server of ours: {error.strerror}.",
-            "One that listens on all addresses may be in the way; let it listen on its own only.",
+            f"No loopback address is free for chaosboard's DNS server: {error.strerror}.",
+            "Another DNS server may be listening on all addresses. Bind that server to a specific address.",
         ) from None
 
 

@@ -31,7 +31,7 @@ def number(pid: int | str = "self") -> int:
     try:
         return os.stat(f"/proc/{pid}/ns/net").st_ino
     except OSError as error:
-        raise Unreachable(f"The network of pid {pid} cannot be seen: {error.strerror}.") from None
+        raise Unreachable(f"The network of pid {pid} can't be accessed: {error.strerror}.") from None
 
 
 def elsewhere(pid: int) -> bool:
@@ -91,8 +91,8 @@ def way_back(namespace: int) -> str:
         return ""
     if not (place := path(namespace)):
         raise Unreachable(
-            "The network in which it ran is gone, and it is not started in another one.",
-            "Start it by hand, where it belongs.",
+            "The process was not restarted, because its network namespace is gone.",
+            "Start it by hand in the right network.",
         )
     return place
 
@@ -125,7 +125,7 @@ def refusal() -> Refused | None:
         return missing
     if nft.why_not_available():
         fix = Fix("install", "apt-get install libnftables1") if shutil.which("apt-get") else None
-        return Refused("Network faults need libnftables.", "Install the package of nftables.", fix=fix)
+        return Refused("Network faults need libnftables.", "Install the nftables package.", fix=fix)
     return None
 
 
@@ -199,8 +199,8 @@ def own_endpoints() -> list[tuple[str, int]]:
             addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         except OSError as error:
             raise Refused(
-                f"The address of {host}, chaosboard's own {name}, is not known: {error.strerror}. It could be cut.",
-                f"Write its number into {name}.",
+                f"Can't resolve {host} from chaosboard's own {name}: {error.strerror}. The fault might block that connection.",
+                f"Use an IP address in {name}.",
             ) from None
         endpoints += [(str(info[4][0]), port) for info in addresses]
     return sorted(set(endpoints))

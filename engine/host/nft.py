@@ -61,7 +61,8 @@ class Session:
         self._context = ctypes.c_void_p(self._library.nft_ctx_new(0))
         if not self._context:
             raise EngineError(
-                "nftables cannot be reached.", "Is there memory left, and a netlink socket allowed?"
+                "nftables cannot be reached.",
+                "Check that the host has free memory and allows netlink sockets.",
             )
         self._library.nft_ctx_buffer_output(self._context)
         self._library.nft_ctx_buffer_error(self._context)
@@ -219,7 +220,7 @@ def refuse_unreadable() -> None:
     if names := _unreadable():
         raise Refused(
             f"libnftables of this host can't read the rules that a newer nftables wrote: {', '.join(sorted(names))}.",
-            "Upgrade it to version 1.1, or use a link.",
+            "Upgrade it to version 1.1, or use the link proxy.",
         )
 
 

@@ -122,4 +122,4 @@ def check_ranges(ranges: str) -> None:
     try:
         is_among(0, ranges)
     except ValueError:
-        raise ValueError(f"{ranges!r} is no port or range. Enter for example 8080 or 8000-8099.") from None
+        raise ValueError(f"{ranges!r} is not a port or range. Enter for example 8080 or 8000-8099.") from None

@@ -59,14 +59,17 @@ def directory(path: str) -> Path:
     """The directory, which must be there and be writable. Raises Refused or Unreachable."""
     folder = Path(path)
     if not folder.is_absolute():
-        raise Refused(f"{path} is not an absolute path.", "Write it from the root, as in /var/lib/data.")
+        raise Refused(f"{path} is not an absolute path.", "Enter an absolute path, such as /var/lib/data.")
     try:
         if not stat.S_ISDIR(folder.stat().st_mode):
             raise Refused(f"{path} is not a directory.")
     except OSError as error:
-        raise Unreachable(f"The directory {path} is not there: {error.strerror}.") from None
+        raise Unreachable(f"The directory {path} can't be found: {error.strerror}.") from None
     if not os.access(folder, os.W_OK | os.X_OK):
-        raise Refused(f"The directory {path} cannot be written.", "Choose another, or run as its owner.")
+        raise Refused(
+            f"The directory {path} cannot be written.",
+            "Choose another directory, or run chaosboard as its owner.",
+        )
     return folder
 
 
@@ -91,9 +94,9 @@ def refuse_disk(path: Path, size: float) -> None:
         raise Refused(f"{about(size)} do not fit into {path}: {about(free)} are free.", "Take less.")
     if free - size < kept:
         raise Refused(
-            f"{path} is on the file system on which chaosboard keeps its own state, so {about(kept)} of it "
-            f"must remain free (1 %, at least 256 MiB); {about(free)} are free now.",
-            "Take less, or choose a directory on another file system.",
+            f"{path} shares a file system with chaosboard's state, so {about(kept)} must remain free "
+            f"(1%, at least 256 MiB). Only {about(free)} are free now.",
+            "Use a smaller size, or choose a directory on another file system.",
         )
     if in_memory(path):
         refuse_memory(size)
@@ -121,9 +124,7 @@ def state_full(root: Path) -> str:
     free = disk_free(_existing(root))
     if free >= MIN_STATE:
         return ""
-    return (
-        f"Only {about(free)} are free on the disk of {root}. Below {about(MIN_STATE)}, no fault is injected."
-    )
+    return f"Only {about(free)} are free on the disk of {root}. chaosboard needs {about(MIN_STATE)} free to inject a fault."
 
 
 def in_memory(path: Path) -> bool:

@@ -27,7 +27,9 @@ def target(pid: int) -> str:
     """The path of the resolv.conf of `pid`, links resolved, as it sees it. Raises Refused where it can have none."""
     path = mounts.within(root_of(pid), PATH)
     if not os.path.isdir(root_of(pid) + os.path.dirname(path)):
-        raise Refused(f"{PATH} points to {path}, whose directory is missing.", "Repair the link first.")
+        raise Refused(
+            f"{PATH} points to {path}, whose directory is missing.", "Repair the symbolic link first."
+        )
     return path
 
 
@@ -101,8 +103,8 @@ def refuse_covered(path: str) -> None:
     over = [mount.source for mount in mounts.table(os.getpid()) if mount.target == path]
     if over:
         raise Refused(
-            f"{over[-1]} is mounted over {path} already, and is not ours to cover.",
-            "Unmount it, or choose the scope process.",
+            f"{over[-1]} is already mounted over {path}, and chaosboard won't hide another program's mount.",
+            "Unmount it, or use `scope: process`.",
         )
 
 

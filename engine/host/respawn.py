@@ -53,7 +53,7 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
         wait_for_exec(process)
         why = restartable.why_not(pid) if sys.platform == "linux" else ""
         if why and not restart_command:
-            raise Refused(f"{describe(pid)} {why}, so it could not be started again.", REMEDY)
+            raise Refused(f"{describe(pid)} {why}, so chaosboard would not be able to restart it.", REMEDY)
         as_root = bool(why) or restartable.was_root(pid)
         argv, environ = given(pid, restart_command, login)
         with process.oneshot():
@@ -71,7 +71,7 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
     except psutil.AccessDenied:
         raise Refused(f"{describe(pid)} belongs to another user.", "Run chaosboard as that user.") from None
     if not launch["argv"]:
-        raise Refused(f"{describe(pid)} has no command line, so it could not be started again.")
+        raise Refused(f"{describe(pid)} has no command line, so chaosboard would not be able to restart it.")
     if not restart_command and (first := start_directory.of(argv, environ, launch["cwd"])) != launch["cwd"]:
         launch["started_in"] = first
     launch["program"] = link(f"/proc/{pid}/exe").removesuffix(" (deleted)") or launch["argv"][0]
@@ -100,7 +100,7 @@ def _check_own_command(pid: int, launch: Launch) -> None:
     else:
         why = command_check.why_no_input(running, argv, folder) or _why_moved(launch)
     if why:
-        raise Refused(f"{describe(pid)} {why}, so it could not be started again.", REMEDY)
+        raise Refused(f"{describe(pid)} {why}, so chaosboard would not be able to restart it.", REMEDY)
 
 
 def _leads_to(name: str, program: str, running: str) -> bool:
@@ -124,7 +124,7 @@ def _check_restart_command(pid: int, launch: Launch) -> None:
     argv, folder, environ = launch["argv"], launch["cwd"], launch["environ"]
     if not os.path.isdir(folder):
         raise Refused(
-            f"{describe(pid)} works in a directory that was deleted, {folder}, so it could not be started again.",
+            f"{describe(pid)} works in a directory that was deleted, {folder}, so chaosboard would not be able to restart it.",
             "Create that directory again.",
         )
     name = executable(launch) or argv[0]
@@ -136,7 +136,7 @@ def _check_restart_command(pid: int, launch: Launch) -> None:
     if why:
         raise Refused(
             f"The restart_command of {describe(pid)} would not start it: {why}.",
-            "Correct restart_command. Whole paths are safest.",
+            "Correct restart_command. Absolute paths are safest.",
         )
 
 
@@ -168,7 +168,7 @@ def start(launch: Launch, pid_file: Path | None = None) -> Identity:
             why = (
                 error.strerror
                 if isinstance(error, OSError)
-                else f"its user {launch['uid']} cannot be assumed"
+                else f"chaosboard can't switch to its user {launch['uid']}"
             )
             raise _NotStarted(
                 f"{launch['argv'][0]} could not be started: {why}.", "Start it by hand."

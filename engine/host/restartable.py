@@ -126,7 +126,7 @@ def _is_setuid(pid: int) -> bool:
 def _given_sockets(process: psutil.Process) -> str:
     """Socket activation: sd_listen_fds(3)."""
     if process.environ().get("LISTEN_PID") == str(process.pid):
-        return "was given its sockets by what started it"
+        return "inherited its sockets from its parent"
     return ""
 
 
@@ -149,7 +149,7 @@ def _forked(process: psutil.Process, argv: list[str]) -> str:
     parent = process.parent()
     if parent is None or parent.pid == 1 or parent.cmdline() != argv or is_worker(process.pid):
         return ""
-    return f"was forked by {short(parent.pid)}, which does not say that it replaces it"
+    return f"was forked by {short(parent.pid)}, which is not known to replace it"
 
 
 def is_worker(pid: int) -> bool:

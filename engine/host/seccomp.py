@@ -69,10 +69,13 @@ def why_not_available() -> str:
 def explain(error: OSError) -> str:
     """Cause and remedy of a failure to intercept. A process can have only one listener."""
     if error.errno != errno.EBUSY:
-        return f"{error.strerror}. Use Linux 5.6 or later outside a container, or use a link."
+        return f"{error.strerror}. Use Linux 5.6 or later outside a container, or use the link proxy."
     if "microsoft" in os.uname().release.lower():
-        return "WSL's mirrored networking or another exec does so. Set networkingMode=nat in .wslconfig, or use a link."
-    return "exec or a sandbox intercepts them already. Use exec only once, or use a link."
+        return (
+            "WSL's mirrored networking or another exec already intercepts them. "
+            "Set networkingMode=nat in .wslconfig, or use the link proxy."
+        )
+    return "exec or a sandbox intercepts them already. Use exec only once, or use the link proxy."
 
 
 def why_not_started(program: str) -> str:
@@ -82,7 +85,9 @@ def why_not_started(program: str) -> str:
         return ""
     if os.path.dirname(path) not in SNAP_FOLDERS and os.path.basename(os.path.realpath(path)) != "snap":
         return ""
-    return "a snap doesn't start under exec. Run its program in /snap/NAME/current/bin, or use a link."
+    return (
+        "a snap doesn't start under exec. Run its program in /snap/NAME/current/bin, or use the link proxy."
+    )
 
 
 def intercept_connect() -> int:

@@ -198,7 +198,8 @@ def _refuse_foreign(ip: Any, name: str, index: int) -> None:
     if kind := _foreign(ip, index):
         raise Refused(
             f"{name} has a queueing discipline already ({kind}), which chaosboard did not make.",
-            "Load the module nft_queue, and restart chaosboard: its packet queue leaves that one alone.",
+            "Load the module nft_queue, and restart chaosboard. "
+            "It can then use a packet queue and leave that discipline alone.",
         )
 
 

@@ -73,7 +73,7 @@ def capture(family: list[Identity]) -> Place:
         }
     except (ProcessLookupError, psutil.NoSuchProcess):
         raise Unreachable(
-            f"There is no process with pid {pid}.", "It may have ended; look it up again."
+            f"There is no process with pid {pid}.", "The process may have exited. Look up its current pid."
         ) from None
 
 

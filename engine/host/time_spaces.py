@@ -29,7 +29,7 @@ def refuse(offset: float) -> None:
     wrapping.refuse_missing(_PROGRAMS, "set a monotonic clock")
     if time.monotonic() + offset < 1:
         raise Refused(
-            f"A monotonic clock cannot be set before its beginning; it shows {time.monotonic():.0f} s now.",
+            f"A monotonic clock can't be set below zero, and it is now at {time.monotonic():.0f} s.",
             "Choose a smaller offset, or set it ahead.",
         )
 

@@ -31,7 +31,8 @@ def still(pid: int) -> Iterator[list[int]]:
                     if thread in _threads(pid):
                         why = os.strerror(ctypes.get_errno())
                         raise EngineError(
-                            f"pid {pid} can't be changed: {why}.", "Is a debugger attached to it?"
+                            f"pid {pid} can't be changed: {why}.",
+                            "Check whether a debugger is attached to it.",
                         )
                     continue
                 held[thread] = 0
@@ -82,4 +83,6 @@ def _wait(thread: int) -> int:
         if stopped:
             return 0 if status >> 16 or not os.WIFSTOPPED(status) else os.WSTOPSIG(status)
         time.sleep(0.0005)
-    raise EngineError(f"Thread {thread} did not stand still within {STOP_TIMEOUT:g} s.", "Its disk may hang.")
+    raise EngineError(
+        f"Thread {thread} did not stop within {STOP_TIMEOUT:g} s.", "It may be blocked on disk I/O."
+    )

@@ -53,7 +53,7 @@ def refuse_elsewhere(pid: int) -> None:
         )
     if elsewhere(pid):
         raise Refused(
-            f"{describe(pid)} lives in a container, and cannot be started again in it from here.",
+            f"{describe(pid)} runs in a container, so chaosboard can't restart it from the host.",
             "Choose a node that runs on the host itself.",
         )
 
@@ -74,7 +74,7 @@ def refuse_missing(programs: Sequence[str], purpose: str) -> None:
     """Raises Refused where one of the programs is missing on this host."""
     if missing := [name for name in programs if not shutil.which(name)]:
         raise Refused(
-            f"{missing[0]} is missing, and it takes that to {purpose}.",
+            f"{missing[0]} is missing, and chaosboard needs it to {purpose}.",
             "Install the packages util-linux and mount.",
         )
 

@@ -89,7 +89,7 @@ def _section(title: str, findings: list[Finding]) -> Iterator[str]:
 def _obstacles(finding: Finding) -> tuple[Obstacle, ...]:
     """Why the drivers before the first that works can't inject the fault; each reason once."""
     if not finding.reasons:
-        return (("", "No driver that acts from this host offers it."),)
+        return (("", "None of the drivers available on this host supports this fault."),)
     first: dict[str, str] = {}
     for driver, why in takewhile(lambda reason: reason[1], finding.reasons.items()):
         first.setdefault(why, driver)

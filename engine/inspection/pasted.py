@@ -78,7 +78,10 @@ def read_files(
             first += compose.override_in(path.parent)
     for file in first[1:]:
         if file.name in compose.OVERRIDES:
-            reading.note(file.name, "Applied, as by `docker compose`. Name files with -f to leave it out.")
+            reading.note(
+                file.name,
+                "This file was applied automatically, as `docker compose` does. To leave it out, list the files with -f.",
+            )
     files = [*first, *files]
     texts = [reading.text(file) for file in files]
     if len(texts) == 1 and URL.fullmatch(texts[0].strip()):

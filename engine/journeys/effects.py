@@ -309,7 +309,7 @@ class EffectReader:
         """What `find` selects; without it, the elements of the lists in a JSON text, or else the lines."""
         if self._find:
             if (found := self._find(body)) is None:
-                raise Failure(f"the answer has no {self.effect.find}")
+                raise Failure(f"the response has no {self.effect.find}")
             return found if isinstance(found, list) else [found]
         try:
             whole = orjson.loads(body)

@@ -223,7 +223,7 @@ class Player:
             trail.answer = None
             trail.secrets = self.context.secrets(user, values)
             at = len(self._setup) + done
-            why = f"{self.journey.requests[at].line}: can't read the answer ({type(error).__name__})"
+            why = f"{self.journey.requests[at].line}: can't read the response ({type(error).__name__})"
             return Pass(Status.BAD, acknowledged, at, why)
         return Pass(Status.OK, acknowledged)
 

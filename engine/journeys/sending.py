@@ -61,7 +61,7 @@ class AtLoginPage(Failure):
 
     def __init__(self, answer: Response, quoting: Callable[[str], str] = str) -> None:
         is_redirected = answer.redirects or answer.status in REDIRECTS
-        why = "redirected to the login page" if is_redirected else "the answer is the login page"
+        why = "redirected to the login page" if is_redirected else "the response is the login page"
         super().__init__(quoting(Reason(why, Cause.LOGGED_OUT)))
 
 
@@ -311,7 +311,7 @@ class Sender:
             if not site.has(origin):
                 site = self._context.sites.of_origin(origin, request.ca, verify=request.verify)
         except ValueError:
-            raise Failure("the answer points to an address that is no web page") from None
+            raise Failure("the response points to an address that is not a web page") from None
         except Refused as error:
             raise Failure(error.message) from None
         return site, ascii_path(to).encode()
@@ -411,7 +411,7 @@ class Sender:
             why = reworded(why, masked(why, self._context.secrets(user, values)))
             raise Failure(self._quoting(why, answer, user, values))
         if request.contains and templates.filled(request.contains, values) not in answer.text:
-            why = Reason(f"the answer does not contain {request.contains!r}", Cause.MISSING_TEXT)
+            why = Reason(f"the response does not contain {request.contains!r}", Cause.MISSING_TEXT)
             raise Failure(self._quoting(why, answer, user, values))
         condition = self._condition
         if "{mark" in request.check:
@@ -423,7 +423,7 @@ class Sender:
             own = keeping.keeper(_with_marks(text, values)) if "{mark" in text else keeper
             values[name] = value = own(answer, user.cookie)
             if value is None:
-                why = Reason(f"can't keep {name}: the answer has no {text}", Cause.NOT_KEPT, name)
+                why = Reason(f"can't keep {name}: the response has no {text}", Cause.NOT_KEPT, name)
                 raise Failure(self._quoting(why, answer, user, values))
             is_secret = user.is_visitor or name in self._kept_secrets
             if is_secret and self._context.on_secret and isinstance(value, str) and len(value) >= MIN_SECRET:

@@ -29,7 +29,7 @@ POLL_INTERVAL = 0.25  # seconds
 class Exchange(JsonObject):
     """A request and its answer. Each redirect is one of its own."""
 
-    part: Annotated[str, "setup, steps or effects; of an effect, the first page of its latest reading"]
+    part: Annotated[str, "setup, steps or effects; of a data check, the first page of its latest reading"]
     number: Annotated[int, "of the request within its part, from 0"]
     line: Annotated[str, "the request as the journey has it, as in `GET /orders/{id}`"]
     method: str
@@ -50,8 +50,8 @@ class EffectTrial(JsonObject):
 
     name: str
     line: Annotated[str, "what was read"]
-    found: Annotated[int, "entries with the mark of the pass"] = 0
-    error: Annotated[str, "empty if the effect is as expected"] = ""
+    found: Annotated[int, "entries with the test ID of the pass"] = 0
+    error: Annotated[str, "empty if the data check passed"] = ""
 
 
 @dataclass(frozen=True)
@@ -59,10 +59,10 @@ class Trial(JsonObject):
     """One pass. Its effects are read only if all requests succeeded."""
 
     mark: str
-    took: Annotated[float, "seconds, with the setup and without the effects"]
+    took: Annotated[float, "seconds, with the setup and without the data checks"]
     exchanges: tuple[Exchange, ...]
     effects: tuple[EffectTrial, ...] = ()
-    error: Annotated[str, "the first one, after its request or effect; empty if all went well"] = ""
+    error: Annotated[str, "the first error, with its request or data check; empty if all went well"] = ""
     passes: Annotated[int, "2 where a second one showed whether passes overwrite each other"] = 1
     log_errors: Annotated[tuple[str, ...], "new errors and warnings in the logs, as `service: line`"] = ()
 
@@ -137,7 +137,7 @@ async def perform(
         last = exchanges[-1]
         why = reworded(outcome.error, outcome.error.removeprefix(f"{last.line}: "))
         exchanges[-1] = replace(last, kept=(), error=why)
-    error = outcome.error or next((f"Effect {e.name}: {e.error}" for e in seen if e.error), "")
+    error = outcome.error or next((f"Data check {e.name}: {e.error}" for e in seen if e.error), "")
     return Trial(marks.mark(number), round(took, 6), tuple(exchanges), tuple(seen), error, 1 + is_repeated)
 
 
@@ -148,9 +148,9 @@ async def _look_for(number: int, reader: EffectReader, wait: float) -> EffectTri
     try:
         async with asyncio.timeout(wait):
             while not (found := (await reader.read()).count(number)):
-                error = f"the mark did not arrive within {wait:g} s"
+                error = f"the test ID did not arrive within {wait:g} s"
                 await asyncio.sleep(POLL_INTERVAL)  # nothing announces the effect
-        error = f"the mark arrived {found} times" if found > 1 and not effect.may_repeat else ""
+        error = f"the test ID arrived {found} times" if found > 1 and not effect.may_repeat else ""
     except Failure as failure:
         error = str(failure)
     except TimeoutError:

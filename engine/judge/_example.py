@@ -182,7 +182,7 @@ def _transactions(finding: Finding, operations: list[ShownOperation]) -> Iterato
         if edge["edge"] == "ww" and edge["from"] in by_index and edge["to"] in by_index:
             first, second = (_written(by_index[end], edge.get("key")) for end in (edge["from"], edge["to"]))
             if first and second:
-                yield f"Key {edge.get('key')} got {value(first[-1])} before {value(second[0])}."
+                yield f"Key {edge.get('key')} was written with {value(first[-1])} before {value(second[0])}."
     yield from _untold(max(len(cycle), len(operations)) - len(told))
     yield "No possible order of the transactions gives these results." if cycle else _conclusion(finding)
 

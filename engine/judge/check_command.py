@@ -44,7 +44,7 @@ def arguments(parser: Any) -> None:
     parser.add_argument(
         "--checker",
         default="",
-        help=f"checker; default: that of the data model: {', '.join(CHECKERS.names())}",
+        help=f"checker; default: the data model's checker: {', '.join(CHECKERS.names())}",
     )
     parser.add_argument("--format", default="auto", choices=FORMATS, help="file format; auto detects it")
     parser.add_argument(
@@ -90,7 +90,7 @@ def check(given: Any) -> int:
 def _checked(given: Any, path: Path) -> tuple[int, str]:
     """The exit status, and what is printed. Raises BadInput where the export would write over what is read."""
     if given.export and given.export.exists() and given.export.samefile(path):
-        raise BadInput([Problem("--export", "Choose another file than the history.")])
+        raise BadInput([Problem("--export", "Choose a file other than the history itself.")])
     checked = judge(path, _options(given), lambda text: _progress(given, text))
     if given.export:
         _export(given.export, checked)

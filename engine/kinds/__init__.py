@@ -178,7 +178,7 @@ class Kind:
         facts = [name for name in vars(Kind) if not name.startswith("_")]
         for name in vars(cls):
             if not name.startswith("_") and name not in facts:
-                raise TypeError(f"{name} is no fact of a kind; {suggest(name, facts)}")
+                raise TypeError(f"{name} is not a fact of a kind; {suggest(name, facts)}")
         for safeguard in reversed(cls.safeguards):
             remedy = Remedy(f"Cost: {safeguard.cost}.", safeguard.code)
             cls.advice = {**cls.advice, **dict.fromkeys(safeguard.against, remedy)}

@@ -34,8 +34,8 @@ def _actions(commands: Any) -> None:
         "up", help="start a system, by default with a network namespace for each node"
     )
     command.add_argument("system", help=f"etcd, valkey, …, or {EMPTY}: nodes without servers")
-    command.add_argument("--name", help="name of the lab; default: that of the system")
-    command.add_argument("--nodes", type=int, help="number of nodes; default: that of the system")
+    command.add_argument("--name", help="name of the lab; default: the system's name")
+    command.add_argument("--nodes", type=int, help="number of nodes; default: depends on the system")
     command.add_argument("--without-root", action="store_true", help="use a user namespace, even as root")
     command.add_argument(
         "--set", action="append", default=[], metavar="NAME=VALUE", help="a parameter of the system"
@@ -78,7 +78,7 @@ def up(options: Any) -> int:
         _fetch_jars(options.system, programs.folder())
     if options.loopback or options.links:
         if system is None:
-            raise BadInput([Problem("--loopback", f"is for systems, and {EMPTY} is none")])
+            raise BadInput([Problem("--loopback", f"applies only to systems, not to {EMPTY}")])
         loopback.up(
             options.state.absolute(), name, options.system, system[options.system], linked=options.links
         )
@@ -150,7 +150,7 @@ def _tell(record: Record, as_json: bool) -> None:
         file.write_text(text)
         print(f"\n{text}\nSaved in {file}, for experiments and chaosboard.")
     if not record.root:
-        print(f"Its addresses are known only inside: {ENGINE} lab enter {record.name} -- COMMAND")
+        print(f"Its addresses are reachable only inside the lab: {ENGINE} lab enter {record.name} -- COMMAND")
     print(f"End it with: {ENGINE} lab down {record.name}", flush=True)
 
 
@@ -162,7 +162,7 @@ def systems(options: Any) -> int:
 def list_(options: Any) -> int:
     root = options.state.absolute()
     for name in labs.clear(root):
-        print(f"{name}: it was dead; what it left is cleared away")
+        print(f"{name}: no longer running, and now cleaned up")
     running = records.all_of(root)
     for record in running:
         what = record.system or EMPTY

@@ -158,7 +158,9 @@ class _Switch:
         self._process.stdin.flush()
         ready, _, _ = select.select([self._process.stdout], [], [], SWITCH_TIMEOUT)
         if not ready or os.read(self._process.stdout.fileno(), len(READY)) != READY:
-            raise EngineError("The lab's switch did not come up.", f"See {built.folder / 'switch.log'}.")
+            raise EngineError(
+                "The lab's network switch did not come up.", f"See {built.folder / 'switch.log'}."
+            )
 
     def mind(self, leash: bool) -> None:
         """Restarts the switch whenever it dies; with `leash`, returns when the input is closed."""

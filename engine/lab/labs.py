@@ -74,15 +74,13 @@ def _fresh(root: Path, name: str) -> Path:
     """An empty folder for the lab `name`; raises BadInput or Refused."""
     if not _NAME.fullmatch(name):
         raise BadInput(
-            [Problem("--name", f"{name!r} is no name for a lab: small letters, digits and dashes")]
+            [Problem("--name", f"{name!r} is not a valid lab name: use lowercase letters, digits and dashes")]
         )
     folder = records.folder(root) / name
     if len(os.fsencode(folder / "switch.sock")) > MAX_SOCKET_PATH:
-        raise Refused(
-            f"The path of the lab is too long for a socket in it: {folder}.", "Set CHAOSBOARD_STATE."
-        )
+        raise Refused(f"The lab's path is too long for a Unix socket: {folder}.", "Set CHAOSBOARD_STATE.")
     if (existing := records.read(folder)) and existing.alive:
-        raise Refused(f"A lab called {name} is up already.", f"End it: {ENGINE} lab down {name}")
+        raise Refused(f"A lab called {name} is already running.", f"End it: {ENGINE} lab down {name}")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     return folder

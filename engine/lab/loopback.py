@@ -51,7 +51,7 @@ def up(root: Path, name: str, kind: str, params: Json, *, linked: bool) -> None:
     system: System = build(REGISTRY.get(kind, "system"), params, "system")
     folder = records.folder(root) / name
     if any(lab.name == name for lab in all_of(root)) or (folder / records.FILE).exists():
-        raise Refused(f"A lab called {name} is there already.", f"End it: {ENGINE} lab down {name}")
+        raise Refused(f"A lab called {name} already exists.", f"End it: {ENGINE} lab down {name}")
     cluster = Cluster(system, folder / "loopback", root, name=name, linked=linked)
     for number in (signal.SIGINT, signal.SIGTERM):  # a shell lets background processes ignore SIGINT
         signal.signal(number, _interrupted)
@@ -93,7 +93,7 @@ def down(root: Path, lab: LoopbackLab) -> None:
     end = time.monotonic() + STOP_TIMEOUT
     while lab.alive:
         if time.monotonic() > end:
-            raise EngineError(f"The command of the lab {lab.name} does not end.", "End it by hand.")
+            raise EngineError(f"The process that runs the lab {lab.name} did not exit.", "End it by hand.")
         time.sleep(0.02)
     marked.stop_all(lambda: servers_in(Path(lab.directory)), STOP_GRACE)
     _close(root, lab)

@@ -42,7 +42,7 @@ def why_not(root: bool) -> str:
 
 def _forbidden(root: bool, error: str) -> str:
     if root:
-        return f"This machine lets chaosboard make no network namespace ({error}); a container may forbid it."
+        return f"This machine does not let chaosboard create a network namespace ({error}); a container may forbid it."
     for file, (value, remedy) in _RESTRICTIONS.items():
         with contextlib.suppress(OSError):
             if Path(file).read_text().strip() == value:

@@ -89,5 +89,5 @@ def named(root: Path, name: str) -> Record:
     """The running lab called `name`; raises Unreachable where there is none."""
     record = read(folder(root) / name)
     if record is None or not record.alive:
-        raise Unreachable(f"There is no lab called {name!r} up.", f"{ENGINE} lab up … --name {name}")
+        raise Unreachable(f"No lab called {name!r} is running.", f"{ENGINE} lab up … --name {name}")
     return record

@@ -168,6 +168,6 @@ def _alone() -> Iterator[None]:
                 break
             except OSError:
                 if time.monotonic() > end:
-                    raise EngineError("Another lab of this host is just being built.", "Try again.") from None
+                    raise EngineError("Another lab is being created on this host.", "Try again.") from None
                 time.sleep(0.02)
         yield

@@ -94,7 +94,7 @@ class Queues:
         try:
             return orjson.loads(answer.body)
         except orjson.JSONDecodeError:
-            raise Lost("not the answer of RabbitMQ's management API") from None
+            raise Lost("not a response from RabbitMQ's management API") from None
 
 
 def _leader_of(queue: dict[str, Any]) -> str | None:

@@ -57,7 +57,7 @@ class _Session(Session, Leads):
             quorum = status["quorum"]
             return View(str(status["name"]), str(monitors[min(quorum)]) if quorum else None)
         except (KeyError, TypeError, ValueError):
-            raise Lost("not the answer of a Ceph monitor") from None
+            raise Lost("not a response from a Ceph monitor") from None
 
     async def close(self) -> None:
         pass

@@ -17,9 +17,11 @@ POLL_INTERVAL = 0.005  # seconds
 
 @dataclass(frozen=True)
 class Command(CommandLine, Probe):
-    """Run a command, such as a smoke test. Exit status 0 is good."""
+    """Run a command, such as a smoke test. Exit status 0 means success."""
 
-    each_node: bool = param(False, help="Run it for each node, with its address in $CHAOSBOARD_ADDRESS.")
+    each_node: bool = param(
+        False, help="Run the command once for each node, with the node's address in $CHAOSBOARD_ADDRESS."
+    )
     nodes: str = nodes_param()
 
     connects: ClassVar[bool] = False

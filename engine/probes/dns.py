@@ -57,7 +57,7 @@ class _Session(Session):
         except (OSError, WireError) as error:
             return unanswered(error if isinstance(error, WireError) else NotConnected(reason(error)))
         except ValueError:
-            return Reading(False, "no answer as name servers give them")
+            return Reading(False, "not a valid DNS response")
         if self._probe.good == "found" and not answer.answer:
             return Reading(False, f"not found: {rcode.to_text(answer.rcode())}")
         return GOOD

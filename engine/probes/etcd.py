@@ -75,7 +75,7 @@ class _Session(Session, Leads):
             return unanswered(error)
         if answer.status != 200:
             return Reading(False, describe(answer.status, answer.body))
-        return GOOD if answer.body.startswith(b"{") else Reading(False, "not the answer of an etcd member")
+        return GOOD if answer.body.startswith(b"{") else Reading(False, "not a response from an etcd member")
 
     async def view(self) -> View:
         answer = await self.pool.exchange(self.status)
@@ -87,7 +87,7 @@ class _Session(Session, Leads):
             term = int(data["raftTerm"]) if "raftTerm" in data else None
             return View(str(data["header"]["member_id"]), None if leader == "0" else leader, term)
         except (orjson.JSONDecodeError, KeyError, TypeError, ValueError, AttributeError):
-            raise Lost("not the answer of an etcd member") from None
+            raise Lost("not a response from an etcd member") from None
 
     async def version(self) -> str:
         answer = await self.pool.exchange(self.status)

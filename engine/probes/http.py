@@ -37,7 +37,7 @@ class Http(Probe):
     status: list[str] = param(
         [],
         unit="names",
-        help="Good statuses, such as 200, 3xx or 500-599. Default: any 2xx, after redirects.",
+        help="Statuses that count as healthy, such as 200, 3xx or 500-599. Default: any 2xx, after redirects.",
     )
     method: str = param("GET", choices=("GET", "HEAD", "OPTIONS"), help="HTTP method.")
     contains: str = param("", help="Text that the response must contain.")
@@ -101,10 +101,10 @@ class Http(Probe):
             return Reading(False, Diagnosis(text, problem.field, problem, cause=cause))
         if self.contains and not self._is_in(answer):
             part = "" if answer.whole else f" in its first {MAX_SEARCHED >> 20} MiB"
-            return Reading(False, f"the answer does not contain {self.contains!r}{part}")
+            return Reading(False, f"the response does not contain {self.contains!r}{part}")
         if self._condition:
             if not answer.whole:
-                return Reading(False, "the answer is too large for a JSON condition")
+                return Reading(False, "the response is too large for a JSON condition")
             if why := expected.why_not(self.json, self._condition, answer.text.encode(), quotable=quotable):
                 return Reading(False, why)
         return Reading(True, by=answer.by.rpartition(", ")[2], took=answer.took)  # nginx lists all it tried
@@ -258,7 +258,7 @@ def _destination(url: str, location: str, quotable: bool) -> tuple[_Origin, str]
     except (KeyError, ValueError):
         pass
     shown = repr(without_secrets(location)[:100]) if quotable else "another address"
-    raise Lost(f"it redirects to {shown}, which is no web page")
+    raise Lost(f"it redirects to {shown}, which is not a web page")
 
 
 def _problem(status: int, body: bytes) -> Diagnosis:

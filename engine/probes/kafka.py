@@ -44,21 +44,25 @@ SESSION_TIMEOUT = "broker.session.timeout.ms"
 class Kafka(Probe):
     """Check a Kafka broker, and the leaders that it names.
 
-    The service's leader is that of the workload's partition. Without a workload, it is that of `partition` of `topic`.
-    Without a topic, it is the broker that is the leader of the most partitions.
+    The service's leader is the leader of the workload's partition. Without a workload, it is the leader of
+    `partition` of `topic`. Without a topic, it is the broker that is the leader of the most partitions.
     """
 
     check: str = param(
         "partitions",
         choices=("partitions", "metadata", "lag"),
-        help="partitions: the workload's topic takes a record with acks=all, and the leaders of `topic` respond, "
-        "or else the service's leader; "
-        "metadata: the broker responds; lag: `group` is at most `max_lag` records behind.",
+        help=(
+            "`partitions` writes a record to the workload's topic with acks=all, and checks that the leaders "
+            "of `topic` (or the service's leader) respond. `metadata` checks that the broker responds. "
+            "`lag` checks that `group` is at most `max_lag` records behind."
+        ),
     )
-    topic: str = param("", help="Topic to check. It is only read. Default: the connection's option `topic`.")
+    topic: str = param(
+        "", help="Topic to check. Nothing is written to it. Default: the connection's option `topic`."
+    )
     group: str = param("", help="Consumer group whose lag is checked.")
     max_lag: int = param(
-        1000, help="Records that the group may be behind, in all partitions together.", least=0
+        1000, help="How many records the consumer group may be behind, summed over all partitions.", least=0
     )
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
@@ -84,7 +88,7 @@ class Kafka(Probe):
         options = node.connection.options
         topic, number = self.topic or str(options.get("topic", "")), str(options.get("partition", "0"))
         if topic and not records.TOPIC.fullmatch(topic):
-            raise Refused("The option topic is not valid.", records.TOPIC_RULE)
+            raise Refused("The option `topic` is not valid.", records.TOPIC_RULE)
         if not number.isdecimal():
             raise Refused(f"partition: {number} is not a number.", "Write 0 for the first partition.")
         cluster = kafka_cluster([node])

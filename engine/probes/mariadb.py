@@ -34,15 +34,17 @@ QUERIES = {"primary": "SELECT @@read_only", "select": "SELECT 0"}
 
 @dataclass(frozen=True)
 class Mariadb(Probe):
-    """Query a MariaDB server. With `primary`, only a writable one that is no replica passes."""
+    """Query a MariaDB server. With `primary`, only a writable server that is not a replica passes."""
 
     check: str = param(
         "primary",
         choices=tuple(QUERIES),
         help="primary: server must be a writable source; select: any server that responds.",
     )
-    user: str = param("", help="User name. Default: that of the service's connection.")
-    password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
+    user: str = param("", help="User name. Default: the user of the service's connection.")
+    password: str = param(
+        "", secret=True, help="Password. Default: the password of the service's connection."
+    )
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
     libraries: ClassVar[tuple[str, ...]] = ("asyncmy",)

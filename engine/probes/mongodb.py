@@ -22,7 +22,7 @@ WRITE = {"update": MARK, "updates": [{"q": {"_id": MARK}, "u": {"$inc": {"checks
 class Mongodb(Probe):
     """Ask a MongoDB server for its role. With `primary` and `write`, only a primary, a standalone or a mongos passes.
 
-    A mongos responds also while its shards are down: only `write` reaches one.
+    A mongos responds even while its shards are down: only `write` reaches one.
     """
 
     check: str = param(

@@ -5,4 +5,4 @@ from engine.probes.mariadb import Mariadb
 
 @dataclass(frozen=True)
 class Mysql(Mariadb):
-    """Query a MySQL server. With `primary`, only a writable one that is no replica passes."""
+    """Query a MySQL server. With `primary`, only a writable server that is not a replica passes."""

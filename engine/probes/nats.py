@@ -95,7 +95,7 @@ class _Session(ManagedSession):
                 str(server["server_name"]), (jetstream.get("meta_cluster") or {}).get("leader") or None
             )
         except (orjson.JSONDecodeError, KeyError, TypeError, AttributeError):
-            raise Lost("not the answer of a NATS monitoring server") from None
+            raise Lost("not a response from a NATS monitoring server") from None
 
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
         config = orjson.loads((await self.management.get("/varz")).body)["jetstream"]["config"]
@@ -136,4 +136,4 @@ def _reading(data: bytes, *, logged_in: bool) -> Reading:
     message = text.split(b"\r\n")[0].decode(errors="replace").strip()
     if "Authorization Violation" in message:
         return Reading(False, (WRONG_PASSWORD if logged_in else WANTS_PASSWORD).quoting(message.strip("'")))
-    return Reading(False, message if error else "not the answer of a NATS server")
+    return Reading(False, message if error else "not a response from a NATS server")

@@ -52,9 +52,11 @@ class Postgres(Probe):
         choices=("primary", "select", "write"),
         help="primary: server must be the primary; select: any server that responds; write: commits an empty message to the log.",
     )
-    user: str = param("", help="User name. Default: that of the service's connection.")
-    password: str = param("", secret=True, help="Password. Default: that of the service's connection.")
-    database: str = param("", help="Database. Default: that of the service's connection.")
+    user: str = param("", help="User name. Default: the user of the service's connection.")
+    password: str = param(
+        "", secret=True, help="Password. Default: the password of the service's connection."
+    )
+    database: str = param("", help="Database. Default: the database of the service's connection.")
     connections: int = param(16, help="Open connections per node.", least=1, most=256)
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True

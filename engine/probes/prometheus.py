@@ -33,11 +33,13 @@ class Prometheus(Probe):
     url: str = param(help="Address of Prometheus, for example http://127.0.0.1:9090.")
     query: str = param(help=f"One comparison, for example {EXAMPLE}.")
     no_data: str = param(
-        "untested", choices=("untested", "good", "bad"), help="What an empty result or NaN counts as."
+        "untested", choices=("untested", "good", "bad"), help="How to treat an empty result or NaN."
     )
     user: str = param("", help="User for basic authentication.")
-    password: str = param("", secret=True, help="Its password, env:NAME or file:PATH.")
-    token: str = param("", secret=True, help="Bearer token, env:NAME or file:PATH.")
+    password: str = param(
+        "", secret=True, help="Password for basic authentication. You can also enter env:NAME or file:PATH."
+    )
+    token: str = param("", secret=True, help="Bearer token. You can also enter env:NAME or file:PATH.")
     headers: dict[str, str] = param({}, help="More HTTP headers, for example {X-Scope-OrgID: shop}.")
     ca: str = param("", privilege="ca", help="File with the certificates to trust. Default: the system's.")
 
@@ -100,7 +102,7 @@ class _Session(Session):
                 return untested(f"Prometheus refused the query: {body['error']}")
             reading = self._judged(body["data"])
             if (why := _why_partial(body)) and (reading.ok or not body["data"]["result"]):
-                return untested(f"the answer may lack series: {why}")
+                return untested(f"the response may lack series: {why}")
             self._sampled_at = scraped
             return reading
         except ODD_ANSWER:

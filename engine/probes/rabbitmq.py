@@ -27,14 +27,14 @@ MAX_CONNECTIONS = 16  # to a node; each new one costs a slow broker more than ma
 
 @dataclass(frozen=True)
 class Rabbitmq(Probe):
-    """Check a RabbitMQ node, and the workload's queue through it. Only the leader needs the management API."""
+    """Check a RabbitMQ node, and the workload's queue through it. The management API is needed only to find the leader."""
 
     queue: str = param(
         MARK,
-        help="Queue whose leader is shown. A run takes its workload's queue, or the connection's option `queue`.",
+        help="Queue whose leader is shown. By default, a run uses its workload's queue, or the connection's option `queue`.",
     )
     user: str = param(
-        "", help="User of the management API. Default: that of the service's connection, or guest."
+        "", help="User of the management API. Default: the user of the service's connection, or guest."
     )
     password: str = param("", secret=True, help="Password of that user.")
     management: int | None = param(
@@ -48,8 +48,10 @@ class Rabbitmq(Probe):
     check: str = param(
         "publish",
         choices=("publish", "connect"),
-        help=f"publish: waits for the confirm of a message to {amqp.CHECKS_EXCHANGE} with the key {MARK}, "
-        "which reaches only the workload's queue; connect: a request on a channel.",
+        help=(
+            f"`publish` sends a message to {amqp.CHECKS_EXCHANGE} with the key {MARK} and waits for the "
+            "confirmation. Only the workload's queue receives it. `connect` sends a request on a channel."
+        ),
     )
     leads: ClassVar[bool] = True
     needs_quorum: ClassVar[bool] = True

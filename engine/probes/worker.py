@@ -49,7 +49,7 @@ class _Session(Session):
 
     def _ask(self) -> Reading:
         if self._driver is None:
-            return untested(f"{self._node.name} has no driver that knows whether it runs")
+            return untested(f"{self._node.name} has no driver that can tell whether it is running")
         try:
             why = self._driver.why_not_running(self._node)
         except EngineError as error:

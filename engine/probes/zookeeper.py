@@ -59,7 +59,7 @@ class _Session(ManagedSession):
             return unanswered(error)
         if text == "imok" or "\nMode: " in text:
             return GOOD
-        return Reading(False, text.strip()[:200] or "not the answer of a ZooKeeper server")
+        return Reading(False, text.strip()[:200] or "not a response from a ZooKeeper server")
 
     async def view(self) -> View:
         self.me = self.me or str((await self._command("conf")).get("server_id", ""))
@@ -85,4 +85,4 @@ class _Session(ManagedSession):
             document = orjson.loads(answer.body)
             return {} if document.get("error") else dict(document)
         except (orjson.JSONDecodeError, AttributeError):
-            raise Lost("not the answer of a ZooKeeper admin server") from None
+            raise Lost("not a response from a ZooKeeper admin server") from None

@@ -113,8 +113,8 @@ def path(folder: Path) -> Path:
     socket = folder / "proxy.sock"
     if len(os.fsencode(socket)) > MAX_SOCKET_PATH:
         raise EngineError(
-            f"The path of the state directory is too long for a socket in it: {folder}.",
-            f"Set CHAOSBOARD_STATE to one of at most {MAX_SOCKET_PATH - len('/proxy.sock')} characters.",
+            f"The path of the state directory is too long for a Unix socket: {folder}.",
+            f"Set CHAOSBOARD_STATE to a path of at most {MAX_SOCKET_PATH - len('/proxy.sock')} characters.",
         )
     return socket
 

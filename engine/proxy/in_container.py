@@ -42,7 +42,7 @@ def run(loop: Loop, mark: str, work: Work, alive: Callable[[], bool], ready: Cal
         try:
             return {**work.answer(json.loads(line)), "pid": os.getpid()}
         except (ValueError, KeyError, TypeError) as error:
-            return {"error": f"The link proxy does not understand this: {error!r}."}
+            return {"error": f"The link proxy does not understand the command: {error!r}."}
 
     def respond(received: bytearray) -> tuple[bytes, bool] | None:
         answer = json_line.answer(received, understand)

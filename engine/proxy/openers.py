@@ -50,15 +50,15 @@ def owners(inodes: Sequence[int], members: Members) -> list[tuple[str, int]]:
 def refuse(listener: socket.socket, members: Members) -> None:
     """Raises Refused if the openers of connections to `listener` cannot be found."""
     if not _inode(listener.family, listener.getsockname(), None):
-        raise Refused("This kernel does not tell who opened a connection: it has no inet_diag.")
+        raise Refused("This kernel can't report which process opened a connection: it has no inet_diag.")
     for name, processes in members.items():
         for pid in _pids(processes):
             try:
                 os.listdir(f"/proc/{pid}/fd")
             except PermissionError:
                 raise Refused(
-                    f"{name}, pid {pid}, belongs to another user, so that the link proxy may not see which "
-                    "connections are its own.",
+                    f"{name}, pid {pid}, belongs to another user, so the link proxy can't "
+                    "identify its connections.",
                     "Run the link proxy as that user.",
                 ) from None
             except OSError:

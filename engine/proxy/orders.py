@@ -42,7 +42,7 @@ class Orders:
         if self._links or state.board_runs(self._folder):
             self._ordered = time.monotonic()
         if time.monotonic() - self._ordered > IDLE_TIMEOUT:
-            print("No link is left: the link proxy ends.", flush=True)
+            print("The link proxy is exiting because it has no links left.", flush=True)
             raise SystemExit
         self._loop.after(IDLE_TIMEOUT / 4, self.end_when_idle)
 
@@ -58,7 +58,7 @@ class Orders:
             try:
                 self._open(listen, upstream)
             except (OSError, ValueError) as error:
-                print(f"{listen} is not opened again: {error}", flush=True)
+                print(f"{listen} could not be reopened: {error}", flush=True)
 
     def answer(self, received: bytearray) -> tuple[bytes, bool] | None:
         answer = json_line.answer(received, self._handle)
@@ -73,9 +73,9 @@ class Orders:
         except Refused as error:
             return {"error": str(error)}
         except OSError as error:
-            return {"error": f"{message.get('listen')} cannot be listened on: {error.strerror or error}."}
+            return {"error": f"Can't listen on {message.get('listen')}: {error.strerror or error}."}
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-            return {"error": f"The link proxy does not understand this: {error!r}."}
+            return {"error": f"The link proxy does not understand the command: {error!r}."}
 
     def _do(self, message: Order) -> Answer:
         what, listen = message["do"], message.get("listen", "")

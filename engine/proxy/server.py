@@ -30,7 +30,7 @@ def main(folder: Path, api: str | None = None, *, stay: bool = False) -> None:
     """
     lock = state.lock(folder / "proxy.lock", "link proxy", wait=stay)
     if isinstance(lock, str):
-        print("A link proxy runs for this state directory already.")
+        print("A link proxy is already running for this state directory.")
         return
     with lock, contextlib.suppress(KeyboardInterrupt):
         loop = Loop()
@@ -50,7 +50,7 @@ def keep_links(folder: Path, inherited: int | None = None) -> None:
     before = succession.read(inherited) if inherited is not None else None
     lock = os.fdopen(before["lock"], "r+") if before else state.lock(folder / "proxy.lock", "link proxy")
     if isinstance(lock, str):
-        print("A link proxy runs for this state directory already.")
+        print("A link proxy is already running for this state directory.")
         return
     with lock:
         loop = Loop()
@@ -97,7 +97,9 @@ def _prepare() -> None:
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description="The link proxy of a state directory, without its HTTP API.")
+    parser = argparse.ArgumentParser(
+        description="Runs the link proxy for a state directory, without the HTTP API."
+    )
     parser.add_argument("--state", type=Path, required=True)
     parser.add_argument("--succeed", type=int, metavar="FILE", help="go on with the links of another program")
     arguments = parser.parse_args()

@@ -102,7 +102,7 @@ class AlertWatch:
                 self._deliver(
                     key_of(alert),
                     delivery.Delivery(
-                        delivery.MUTED, answer.at, detail=f"It was {alert['state']} after it fired."
+                        delivery.MUTED, answer.at, detail=f"The alert was {alert['state']} after it fired."
                     ),
                 )
         if answer.at - self._heard > MAX_SILENCE:

@@ -12,5 +12,8 @@ class DeadlineNotes:
         """It is no finding yet: a client may still cancel the call by a timer of its own."""
         if (caller, dependency) not in self._noted:
             self._noted.add((caller, dependency))
-            text = f"{caller} calls {dependency} over gRPC without a deadline. Only a hang shows whether it gives up."
+            text = (
+                f"{caller} calls {dependency} over gRPC without a deadline. "
+                "To see whether these calls ever time out, test them with the fault `hang`."
+            )
             self._report.emit("note", level="info", text=text, suspicion=True)

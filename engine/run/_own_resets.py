@@ -16,7 +16,7 @@ PATIENCE = 30.0  # seconds after the first failure
 MAX_FAILED = 200  # passes
 MIN_GOOD = 8  # passes in a row
 SPEED_UP = 4  # times the rate of a journey
-REMEDY = "If it worked before, restart the application: it doesn't reconnect."
+REMEDY = "If the application worked before, it failed to reconnect. Restart it."
 
 
 def _file(state: Path, service: Target) -> Path:

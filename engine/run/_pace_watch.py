@@ -59,5 +59,5 @@ class PaceWatch:
             for lane in own_load.lanes(self._experiment, self._directory, since, now):
                 if is_last or now > lane.first + SAMPLE:
                     raise EngineError(
-                        f"A rate limit rejects {lane.of} without a fault: {lane.error.rstrip('.')}."
+                        f"A rate limit rejects {lane.of} even without a fault: {lane.error.rstrip('.')}."
                     )

@@ -60,6 +60,9 @@ def add_arguments(parser: Any) -> None:
     )
     add("--restart", action="store_true", help="restart a service that stays broken after a fault")
     add(
-        "--wait", default="2m", metavar="DURATION", help="for a person to restart such a service; default: 2m"
+        "--wait",
+        default="2m",
+        metavar="DURATION",
+        help="how long to wait for a person to restart a broken service; default: 2m",
     )
     add("--resume", action="store_true", help="continue the latest assessment, with its plan")

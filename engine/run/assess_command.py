@@ -68,12 +68,18 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
         quick=getattr(arguments, "quick", False),
     )
     if arguments.resume and (arguments.dry_run or options != Options()):
-        why = "Continues the plan as it was. Leave out --dry-run, --only, --quick, --tipping-point and --restart."
+        why = (
+            "This option continues the earlier plan unchanged. "
+            "Leave out --dry-run, --only, --quick, --tipping-point and --restart."
+        )
         raise BadInput([Problem("--resume", why)])
     if getattr(arguments, "verify", None) and (
         arguments.resume or replace(options, restart=False) != Options()
     ):
-        why = "Repeats what showed the finding. Leave out --only, --quick, --resume and --tipping-point."
+        why = (
+            "This option repeats only the test that produced the finding. "
+            "Leave out --only, --quick, --resume and --tipping-point."
+        )
         raise BadInput([Problem("--verify", why)])
     return replace(
         options,
@@ -99,7 +105,7 @@ def _known(arguments: Any, options: Options) -> Known | None:
     if not getattr(arguments, "changed", False):
         return None
     if arguments.resume or getattr(arguments, "verify", None) or options.tipping_point:
-        why = "Makes a plan of its own. Leave out --resume, --verify and --tipping-point."
+        why = "This option makes its own plan. Leave out --resume, --verify and --tipping-point."
         raise BadInput([Problem("--changed", why)])
     if not arguments.baseline:
         raise BadInput([Problem("--changed", "Add --baseline with the --json file of a full assessment.")])

@@ -144,7 +144,7 @@ class Journal:
         self._folder.mkdir(parents=True, exist_ok=True)
         lock = files.lock(self._folder / "lock", "assess")
         if isinstance(lock, str):
-            raise Refused(f"{file} is being assessed already.", "Wait until that assessment ends.")
+            raise Refused(f"{file} is already being assessed.", "Wait until that assessment ends.")
         self._lock = lock
         if apart:
             self._folder /= "apart"

@@ -93,7 +93,10 @@ def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) ->
 
 
 def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:
-    print(f"{why} --restart would do that." if may_restart and not plan.restarts else why, flush=True)
+    print(
+        f"{why} Add --restart to let chaosboard do that." if may_restart and not plan.restarts else why,
+        flush=True,
+    )
 
 
 def printing_faults(step: Step, *, verbose: bool = True) -> Callable[[list[Event]], None]:
@@ -146,9 +149,9 @@ def _impacts(step: Step, one: Try, question: str) -> str:
         if step.question(under.fault) == question
         for what, holds in (
             (under.impact, under.impact != UNAFFECTED),
-            ("lacks effects", under.lost),
+            ("is missing data", under.lost),
             ("has duplicates", under.duplicated),
-            ("has partial effects", under.partial),
+            ("has partial data", under.partial),
             ("answered with less content", under.changed_answers),
         )
         if holds

@@ -63,7 +63,7 @@ class EffectWatch:
         effect, failures = self._effect, 0
         self._reader.awaited = numbers
         patience = max(effect.patience, min(self.redelivery, MAX_DRAINING))  # earlier jobs may come first
-        subject, end = f"Effect {effect.name} of {journey}", now_ns() + int(patience * NS)
+        subject, end = f"Data check {effect.name} of {journey}", now_ns() + int(patience * NS)
         while True:
             began = now_ns()
             try:
@@ -74,11 +74,13 @@ class EffectWatch:
                 if (failures := failures + 1) >= MAX_FAILURES or failure.status is Status.TIMEOUT:
                     why = f"{subject} can't be read: {str(failure).rstrip('.')}."
                     kind = _TimedOut if failure.status is Status.TIMEOUT else EngineError
-                    raise kind(why, "Fix the service or the effect.") from None
+                    raise kind(why, "Fix the service or the data check.") from None
             else:
                 if max(counts) > 1 and not effect.may_repeat:
-                    why = f"{subject} lists a mark {max(counts)} times without a fault."
-                    raise EngineError(why, "Select one entry for each pass, or set times: at-least-once.")
+                    why = f"{subject} finds the same test ID {max(counts)} times, even without a fault."
+                    raise EngineError(
+                        why, "Make the data check return one entry per test ID, or set times: at-least-once."
+                    )
                 self.state.setdefault("prompt", all(counts))
                 if all(counts):
                     self.state["proven"] = True
@@ -86,10 +88,12 @@ class EffectWatch:
                 if began >= end and not any(counts) and await self._reader.turn_to_ids(numbers):
                     continue
                 if began >= end:
-                    missing = f"{counts.count(0)} of {len(counts)} marks" if any(counts) else "every mark"
+                    missing = (
+                        f"{counts.count(0)} of {len(counts)} test IDs" if any(counts) else "every test ID"
+                    )
                     raise EngineError(
                         f"{subject} lacks {missing} after {text.limit(patience, 'duration')}.",
-                        "Check what it reads and its paging, or raise `within`.",
+                        "Check its query and paging, or raise `within` to wait longer for the data.",
                     )
             await _pause_after(began)
 
@@ -209,7 +213,7 @@ class EffectWatch:
         """A `within` of the effect's own is a promise, which late marks break."""
         self.state["arriving"] = True
         if self._effect.within is None:
-            why = f"marks still arrived after {text.limit(MAX_DRAINING, 'duration')}; lower the rate"
+            why = f"test IDs were still arriving after {text.limit(MAX_DRAINING, 'duration')}; lower the rate"
             self.state |= {"in_time": False, "error": why}
 
     def may_be_capped(self, acknowledged: Numbers) -> bool:
@@ -240,7 +244,7 @@ class EffectWatch:
         try:
             found.tofile(self._file)
         except OSError as error:
-            self.state |= {"read": False, "error": f"can't save the marks: {error.strerror or error}"}
+            self.state |= {"read": False, "error": f"can't save the test IDs: {error.strerror or error}"}
         else:
             self.state |= {"read": True, "in_time": in_time, "error": ""}
 

@@ -220,7 +220,9 @@ def main() -> int:
     """`python -m engine.part`."""
     from engine.proxy.server import main as serve
 
-    parser = argparse.ArgumentParser(description="Runs the warden or the link proxy of a state directory.")
+    parser = argparse.ArgumentParser(
+        description="Runs the rollback watchdog or the link proxy for a state directory."
+    )
     parser.add_argument("part", choices=("warden", "proxy"))
     parser.add_argument("--state", type=Path, required=True)
     parser.add_argument("--stay", action="store_true", help="also while there is nothing to do")

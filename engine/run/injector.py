@@ -547,9 +547,9 @@ class Injector:
             raise Refused("The fault is not active." if window else f"Unknown fault {id}.")
         end = window.ends + int(seconds * 1e9)
         if why := next((why for r in window.records if (why := undo.why_not_extend(r))), ""):
-            raise Refused(f"{window.line} cannot be made longer: {why}")
+            raise Refused(f"{window.line} cannot be extended: {why}")
         if any(self._due(planned) < end for planned in self._planned()):
-            raise Refused("Another fault begins before that would be over.", "Ask for less.")
+            raise Refused("The extension would overlap the next fault.", "Ask for less.")
         window.records = [undo.extend(self.state, r, seconds) for r in window.records]
         window.ends = end
         window.seconds += seconds
@@ -605,7 +605,7 @@ class Injector:
 
 def _why_missed(window: FaultWindow) -> str:
     if any(outer.left_out for outer in window._around):
-        return "the fault during which it was to begin is left out."
+        return "it was to begin during another fault, which was left out."
     return window.left_out or "the previous fault ended first. Lengthen its `for`."
 
 

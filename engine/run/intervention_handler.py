@@ -64,10 +64,10 @@ class InterventionHandler:
     def _extend(self, extension: Extension) -> str:
         """What was extended, in words; raises Refused."""
         if not 0 < extension.seconds <= MAX_EXTENSION - self._extended:
-            raise Refused(f"A run may be made longer by {seconds(MAX_EXTENSION)}, all in all.")
+            raise Refused(f"A run can be extended by at most {seconds(MAX_EXTENSION)} in total.")
         if extension.what == RECOVERY:
             if not self.recovering:
-                raise Refused("It does not recover now.")
+                raise Refused("The run is not in its recovery phase.")
             self.recovery_timeout += extension.seconds
             line = "the recovery may take"
         else:

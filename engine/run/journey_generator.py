@@ -158,7 +158,9 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.player.context.patience.switch(on=message["patient"])
         else:
-            raise ValueError(f"The journey generator knows no order with the keys {sorted(message)}.")
+            raise ValueError(
+                f"The journey generator received an unknown command with the keys {sorted(message)}."
+            )
 
     async def run(self) -> None:
         """Works until the run is over. Raises EngineError where a journey or an effect does not work at first."""
@@ -358,7 +360,7 @@ class JourneyGenerator:
 
     def _blocked(self, journey: Journey, rejected: Pass) -> EngineError:
         self._save_own_load(blocked=rejected.error)
-        return EngineError(f"Journey {journey.name} stays rejected at {rejected.error.rstrip('.')}.")
+        return EngineError(f"Journey {journey.name} is still being rejected at {rejected.error.rstrip('.')}.")
 
     async def _refuse_overload(self) -> None:
         """Sends nothing where the first passes were so quick that a single thread would carry the rates."""

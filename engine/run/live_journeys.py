@@ -104,7 +104,7 @@ class LiveJourneys:
     def _why(self, i: int, over: float) -> str:
         values = self.measured(i, over)
         limits = [out_of_bound(c, values.get(c.measure)) for c in self.states[i].tolerance.broken(values)]
-        return ", ".join(limits) or ("" if values["availability"] else "no pass succeeded")
+        return ", ".join(limits) or ("" if values["availability"] else "no request succeeded")
 
     def has_errors(self, over: float) -> bool:
         """Whether a journey that is not steady got an error, and was not only too slow."""

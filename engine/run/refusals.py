@@ -27,7 +27,7 @@ def entry_out_of_reach(service: Target, entry: NodeSeen) -> EngineError:
     kind = _TimedOut if entry.timed_out else EngineError
     return kind(
         f"The entry address of {service.name} fails: {entry.address}: {entry.answer.rstrip('.')}.",
-        "Start what listens there, or change the entry address.",
+        "Start the server at that address, or change the entry address.",
     )
 
 
@@ -47,4 +47,4 @@ def not_steady(
     elif error := untested.last_reason(list(states), directory, metrics.settled_until(), over):
         return EngineError(error, "Fix the probe.")
     kind = EngineError if metrics.has_errors(over) else _TimedOut
-    return kind(reason, "Fix the service or relax the steady state.")
+    return kind(reason, "Fix the service or relax the steady-state thresholds.")

@@ -335,7 +335,8 @@ class _Run:
         self.alerts.start(has_webhook=self.has_webhook)
         if self.experiment.fails_each_call and not self.experiment.journeys:
             raise Refused(
-                "Can't fail each call: the experiment has no journey.", "Add one, or remove `each`."
+                "Can't test each call in turn: the experiment has no journey.",
+                "Add a journey, or remove `each`.",
             )
         for service in (self.target, *self.victims):
             self.injector.ask_permission(service)
@@ -579,7 +580,7 @@ class _Run:
         text = f"{what} within {seconds(self.interventions.recovery_timeout)}"
         if gone := self.left_down.services():
             text = f"Nothing has started {join(gone)} again"
-            self.report.emit("fact", name="left_down", value=None, text=f"waits no longer for {join(gone)}")
+            self.report.emit("fact", name="left_down", value=None, text=f"stopped waiting for {join(gone)}")
         self.report.emit(
             "note", level="warn", text=f"{text}: {count(left, 'fault')} left out" if left else text
         )

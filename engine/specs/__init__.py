@@ -76,7 +76,7 @@ class Spec(ABC):
     def call(self, op: Op) -> Call | None:
         """None where the operation neither reads nor changes anything. Raises BadInput for an unknown `f`."""
         if op.f not in self.names:
-            self.refuse(op, f"{op.f!r} is no operation of {self.name}; {suggest(op.f, self.names)}")
+            self.refuse(op, f"{op.f!r} is not an operation of {self.name}; {suggest(op.f, self.names)}")
         if op.outcome is Outcome.OK:
             return self.answered_call(op)
         return self.failed_call(op) if op.outcome is Outcome.FAIL else self.pending_call(op)
@@ -93,7 +93,7 @@ def refuse_others(c: Columns, what: str, names: Sequence[str]) -> None:
     """Raises BadInput for the first operation whose `f` is not in `names`; `what` is the checker or spec."""
     for name in sorted(c.names() - {*names}):  # `set` is a spec of this package
         row = int(c.named(name).argmax())
-        message = f"{name!r} is no operation of {what}; {suggest(name, names)}"
+        message = f"{name!r} is not an operation of {what}; {suggest(name, names)}"
         raise BadInput([Problem(f"operation {c.index[row]}", message)])
 
 

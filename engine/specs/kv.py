@@ -66,7 +66,7 @@ class Kv(Spec):
 
     def _change(self, op: Op) -> Call:
         if op.f == "append" and not isinstance(op.value, str):
-            self.refuse(op, f"append takes a text, not {op.value!r}")
+            self.refuse(op, f"append takes a string, not {op.value!r}")
         return (op.f, freeze(op.value))
 
 

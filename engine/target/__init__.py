@@ -315,9 +315,7 @@ class Target:
         entry = _entry(data.get("entry"), kind_of(read, kind), f"{where}.entry", problems)
         logs = _logs(data.get("logs"), f"{where}.logs", problems)
         if (connection.leader or connection.requests) and kind_of(read, kind) != "http":
-            why = (
-                "Only the type http has a leader request and data requests. Change the type, or remove them."
-            )
+            why = "Only services of type http can have a leader request and data requests. Change the type, or remove them."
             problems.append(Problem(f"{where}.kind", why))
         names = Counter(node.name for node in read)
         problems += [
@@ -365,7 +363,9 @@ def _entry(value: object, kind: str, where: str, problems: list[Problem]) -> str
         if isinstance(value, Mapping | list | tuple):
             raise ValueError("Enter one address, as in 127.0.0.1:5000.")
         if kind == WORKER:
-            raise ValueError("A worker takes no connections. Remove the entry address, or change the type.")
+            raise ValueError(
+                "A worker does not accept connections. Remove the entry address, or change the type."
+            )
         split_address(split_entry(entry)[0])
     except ValueError as error:
         problems.append(Problem(where, str(error)))

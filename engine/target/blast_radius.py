@@ -82,7 +82,7 @@ def resolve(
 
 def _hits_no_node(wanted: Sequence[str], target: Target) -> Refused:
     remedy = "A minority needs at least 3 nodes." if "minority" in wanted else ""
-    return Refused(f"The selection “{' '.join(wanted)}” hits no node of {target.name}.", remedy)
+    return Refused(f"The selection “{' '.join(wanted)}” matches no node of {target.name}.", remedy)
 
 
 def _resolve_word(

@@ -31,7 +31,7 @@ class Connection:
     tls: bool = param(False, help="Connect with TLS.")
     verify: bool = param(True, help="Verify the server's certificate.")
     ca: str = param(
-        "", privilege="ca", help="File with the certificates to trust. Default: those of the system."
+        "", privilege="ca", help="File with the certificates to trust. Default: the system's certificates."
     )
     certificate: str = param("", privilege="secret", help="File with the client certificate.")
     certificate_key: str = param(
@@ -46,7 +46,8 @@ class Connection:
     database: str = param("", help="Name or number of the database.")
     options: dict[str, str] = param({}, help="Client options, as in {sslmode: verify-ca}.")
     sentinel: str = param(
-        "", help="If the nodes are Redis Sentinels: their name for the service, as in mymaster."
+        "",
+        help="If the nodes are Redis Sentinels, enter the name of the master that they monitor, such as mymaster.",
     )
     path: str = param("", help="Path of the health check. Default: /.")
     port: int | None = param(None, help="Port of HTTP checks. Default: the node's port.", least=1, most=65535)
@@ -60,12 +61,16 @@ class Connection:
     statistics_login: str = param("", secret=True, help="Login of the statistics page, as user:password.")
     redirects: bool = param(True, help="Follow HTTP redirects.")
     timeout: float | None = param(
-        None, unit="duration", least=0.1, most=60, help="Longest wait for a check. Default: 2s, in runs 1s."
+        None,
+        unit="duration",
+        least=0.1,
+        most=60,
+        help="Timeout of a health check. Default: 2s for monitoring, and 1s during runs.",
     )
     manager: list[str] = param(
         [],
         unit="names",
-        help="URLs of Patroni's API. Without a host, as in https://:8008, that of each node.",
+        help="URLs of Patroni's API. Leave out the host, as in https://:8008, to use each node's host.",
     )
     manager_login: str = param("", secret=True, help="Login of Patroni's API, as user:password.")
     port_only: bool = param(False, help="Check only that the port is open, which needs no login.")

@@ -22,7 +22,9 @@ class Destination:
         """From `db`, `pay.example.test:443` or `db (10.0.0.5:5432, db:5432)`. Raises ValueError."""
         text = text.strip()
         if "://" in text:
-            raise ValueError("a URL is no destination. Write its host and port, as in pay.example.test:443.")
+            raise ValueError(
+                "a URL is not a destination. Write its host and port, as in pay.example.test:443."
+            )
         if named := _WITH_ADDRESSES.fullmatch(text):
             destination = cls(named[1], tuple(address.strip() for address in named[2].split(",")))
         else:

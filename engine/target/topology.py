@@ -222,7 +222,9 @@ def _leader(topology: Topology, nodes: _Nodes) -> Cuts:
 def _bridge(topology: Topology, nodes: _Nodes) -> Cuts:
     bridges = nodes.group(topology.whom or ["one"])
     if len(bridges) != 1:
-        raise Refused(f"A bridge is one node; {' '.join(topology.whom)} are {len(bridges)}.")
+        raise Refused(
+            f"The bridge must be a single node, but {' '.join(topology.whom)} selects {len(bridges)}."
+        )
     return _two_halves([name for name in nodes.shuffled() if name not in bridges])
 
 
@@ -253,7 +255,9 @@ def _zones(topology: Topology, nodes: _Nodes) -> Cuts:
     left = nodes.tagged(topology.whom[0])
     right = nodes.tagged(topology.whom[1]) if len(topology.whom) > 1 else nodes.rest(left)
     if both := [name for name in left if name in right]:
-        raise Refused(f"{join(both)} would be on both sides.", "Choose tags that no node shares.")
+        raise Refused(
+            f"{join(both)} would be on both sides of the partition.", "Choose tags that no node shares."
+        )
     return _between(left, right)
 
 

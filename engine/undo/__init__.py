@@ -295,7 +295,7 @@ def extend(state: Path, record: UndoRecord, seconds: float) -> UndoRecord:
     Raises Refused where that is impossible, and then nothing has changed.
     """
     if why := why_not_extend(record):
-        raise Refused(f"{record.line} cannot be made longer: {why}")
+        raise Refused(f"{record.line} cannot be extended: {why}")
     fault, driver, node = parts(record)
     with store.lock(state, record.id):
         current = store.read(state, folder(state) / f"{record.id}.json")
@@ -314,7 +314,7 @@ def why_not_extend(record: UndoRecord) -> str:
     """Why the end of a fault cannot be moved, in words; "" where it can."""
     fault, driver, _ = parts(record)
     if isinstance(driver, RemoteDriver):
-        return "it is kept by the engine on another host, which holds to the end that it was told."
+        return "it runs on another host, where its end time is fixed."
     return fault.why_not_extend(record.captured)
 
 
@@ -399,7 +399,7 @@ def acknowledge(state: Path, id: str, by: str) -> UndoRecord | None:
             return None
         if record.state not in ("unverified", "stuck"):
             raise Refused(f"Can't resolve {record.line}: only unverified faults can be resolved manually.")
-        text = f"{record.text}; {by} looked at it and answers for it, it was {record.state}"
+        text = f"{record.text}; {by} checked it and marked it as resolved while it was {record.state}"
         return store.close(state, replace(record, state="acknowledged", text=text))
 
 

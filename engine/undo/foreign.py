@@ -19,7 +19,7 @@ from engine.faults import REGISTRY as FAULTS
 
 LOAD_TIMEOUT = 20.0  # seconds for the import of a plug-in
 ANSWER_TIMEOUT = 2 * LOAD_TIMEOUT + 5.0  # the warden imports it twice
-REMEDY = "Install a working version of its package beside chaosboard, then restart chaosboard."
+REMEDY = "Install a working version of the plug-in's package in chaosboard's Python environment, then restart chaosboard."
 
 
 def require(state: Path, name: str) -> None:
@@ -31,7 +31,7 @@ def require(state: Path, name: str) -> None:
     if not why and (theirs := lock.read_text()) != ours:
         why = f"it has loaded {theirs}, not {ours}"
     if why:
-        raise Refused(f"The warden could not roll back {name}: {why.rstrip('.')}.", REMEDY)
+        raise Refused(f"The rollback watchdog could not roll back {name}: {why.rstrip('.')}.", REMEDY)
 
 
 def _ask(state: Path, name: str) -> str:

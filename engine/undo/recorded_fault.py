@@ -139,8 +139,8 @@ def parts(record: UndoRecord) -> tuple[Fault, Any, Node]:
     """
     if credentials.is_sealed(record.captured):
         raise Refused(
-            "Its rollback data needs another key than seal.key in the state directory.",
-            "Put the old file back.",
+            "The fault's rollback data can't be decrypted with the seal.key in the state directory.",
+            "Restore the previous seal.key file.",
         )
     fault = build(fault_class(record.fault), record.params, "fault")
     node = read_node(record.node)

@@ -74,7 +74,7 @@ def _hello(state: Path, message: Message) -> RemoteAnswer:
 def _refusal(state: Path, message: Message) -> RemoteAnswer:
     node = _node(message)
     driver = control(node)
-    return {"why": driver.why_not_inject(node) if driver else "Nothing controls it on its host."}
+    return {"why": driver.why_not_inject(node) if driver else "The node has no driver on its host."}
 
 
 def _victim(state: Path, message: Message) -> RemoteAnswer:
@@ -127,7 +127,8 @@ def _prepare(state: Path, message: Message) -> RemoteAnswer:
         cls = fault_class(record["fault"])
     except BadInput:
         raise Refused(
-            f"The warden on {os.uname().nodename} can't load a fault called {record['fault']!r}, so it could not roll it back.",
+            f"The rollback watchdog on {os.uname().nodename} can't load a fault called "
+            f"{record['fault']!r}, so it could not roll it back.",
             "Install the same version of the fault's package there.",
         ) from None
     fault = build(cls, record["params"], "fault")
@@ -305,7 +306,7 @@ def stay(state: Path, seconds: float) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="The engine on another host or in a pod.")
+    parser = argparse.ArgumentParser(description="Runs chaosboard's engine on another host or in a pod.")
     parser.add_argument("--state", type=Path, required=True)
     parser.add_argument(
         "--idle", type=float, help="answer nothing, and end after so many seconds without a fault"

@@ -50,7 +50,8 @@ def ensure(state: Path) -> None:
     while not watching(state):
         if time.monotonic() > end:
             raise _TimedOut(
-                "The warden did not start, so no fault was injected.", f"See {state / 'warden.log'}."
+                "The rollback watchdog did not start, so no fault was injected.",
+                f"See {state / 'warden.log'}.",
             )
         time.sleep(0.01)
 
@@ -82,7 +83,7 @@ def main(state: Path, *, stay: bool = False) -> int:
     hurry()  # healing comes first on a busy machine, too; processes that it starts get their normal priority
     lock = _take_lock(state, stay, ending)
     if lock is None:
-        print("A warden watches this state directory already.")
+        print("A rollback watchdog is already running for this state directory.")
         return 0
     say(f"watching {state}")
     healings: dict[str, Healing] = {}  # by the id of the record
@@ -191,7 +192,7 @@ def say(text: str) -> None:
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description="Rolls back the faults of a state directory.")
+    parser = argparse.ArgumentParser(description="Rolls back the faults recorded in a state directory.")
     parser.add_argument("--state", type=Path, required=True)
     parser.add_argument("--stay", action="store_true", help="also while there is nothing to watch")
     arguments = parser.parse_args()

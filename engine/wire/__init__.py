@@ -45,7 +45,7 @@ NO_TLS = Diagnosis("it does not speak TLS", "tls")
 WANTS_HTTP2 = Diagnosis("it speaks HTTP/2 only; turn on HTTP/2 in the service's connection", "http2")
 NO_HTTP2 = Diagnosis("it does not speak HTTP/2", "http2")
 WANTS_CERTIFICATE = Diagnosis("it wants a client certificate", "certificate")
-WANTS_PASSWORD = Diagnosis("it wants a password; fill it in in the service's connection", "password")
+WANTS_PASSWORD = Diagnosis("it wants a password; enter it in the service's connection", "password")
 WANTS_LOGIN = Diagnosis(
     "it wants a login; fill in user and password, or a token, in the service's connection", "user"
 )

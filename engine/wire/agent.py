@@ -28,7 +28,7 @@ def present() -> set[str]:
 def post(host: str, message: Mapping[str, object], seconds: float) -> Any:
     if _post is None:
         raise Unreachable(
-            f"The agent of {host} needs a board.",
+            f"The agent of {host} can only be used from the dashboard.",
             "Run this in the dashboard, or use `image` for a pod and the ssh driver for a host.",
         )
     return _post(host, message, seconds)

@@ -31,7 +31,7 @@ PERSISTENT, TRANSIENT = 2, 1  # delivery modes
 CHECKS_EXCHANGE, CHECKS_KEY, CHECK = "amq.direct", "chaosboard", b"check"
 QUEUE_PREFIX = "chaosboard."  # of the workload's queue; the time of its creation follows
 WRONG_VHOST = Diagnosis("it refuses the virtual host of the service's connection", "database")
-NOT_AMQP = "not the answer of an AMQP 0-9-1 server"
+NOT_AMQP = "not a response from an AMQP 0-9-1 server"
 NO_ROUTE, ACCESS_REFUSED, NOT_FOUND, NOT_ALLOWED = 312, 403, 404, 530  # reply codes
 REFUSALS = {ACCESS_REFUSED: "ACCESS_REFUSED", NOT_FOUND: "NOT_FOUND", 406: "PRECONDITION_FAILED"}
 

@@ -16,7 +16,7 @@ ADVICE = {
     "user name is empty": WANTS_PASSWORD,
     "HTTP request to an HTTPS server": WANTS_TLS,
     "CommonName of client": Diagnosis(
-        "beside a login, etcd takes only a client certificate without a common name"
+        "together with a login, etcd accepts only a client certificate without a common name"
     ),
 }
 OUTDATED = (b"invalid auth token", b"revision in header is old")  # of a token: etcd has done nothing then
@@ -53,7 +53,7 @@ class Etcd(Http):
         except (Lost, asyncio.CancelledError) as error:
             raise NotConnected(str(error) or "no login in time") from None
         except (orjson.JSONDecodeError, KeyError, TypeError):
-            raise NotConnected("not the answer of an etcd member") from None
+            raise NotConnected("not a response from an etcd member") from None
 
 
 def _signed(data: bytes, token: bytes) -> bytes:

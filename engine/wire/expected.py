@@ -45,7 +45,7 @@ def why_not(text: str, expression: ParsedResult, body: bytes, *, quotable: bool 
     try:
         answer = orjson.loads(body)
     except orjson.JSONDecodeError:
-        return "the answer is not JSON"
+        return "the response is not JSON"
     try:
         result = expression.search(answer)
     except JMESPathError as error:
@@ -53,5 +53,5 @@ def why_not(text: str, expression: ParsedResult, body: bytes, *, quotable: bool 
     if result is True:
         return ""
     if result is False:
-        return f"{text} does not hold in the answer"
+        return f"{text} does not hold in the response"
     return quoted_bodies.undecided(text, orjson.dumps(result, default=str).decode()[:80] if quotable else "")

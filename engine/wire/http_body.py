@@ -87,7 +87,7 @@ class Body:
         size, skim = len(self._data), self._skim
         if skim is None:
             if size > MAX_BODY:
-                raise Lost("the answer is too large")
+                raise Lost("the response is too large")
             return None
         if size <= MAX_SKIMMED and (self._endless_at is None or now_ns() < self._endless_at):
             return None
@@ -105,7 +105,7 @@ class Body:
         response.whole = self._unpack()
         if skim is None:
             if not response.whole:
-                raise Lost("the answer is too large")
+                raise Lost("the response is too large")
         elif 200 <= response.status < 300:
             skim.ends = True
         return response

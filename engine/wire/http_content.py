@@ -21,13 +21,13 @@ def unpack(body: bytes, codings: Sequence[bytes], limit: int) -> tuple[bytes, bo
     """
     known = [coding for coding in codings if coding in _UNPACKERS]
     if len(known) > MAX_CODINGS:
-        raise Lost(f"the answer is packed more than {MAX_CODINGS} times")
+        raise Lost(f"the response is compressed more than {MAX_CODINGS} times")
     whole = True
     for coding in reversed(known):
         try:
             body = _UNPACKERS[coding](body, limit + 1)
         except (ValueError, zlib.error):
-            raise Lost(f"the answer is not valid {coding.decode()}") from None
+            raise Lost(f"the response is not valid {coding.decode()}") from None
         whole = whole and len(body) <= limit
     return body, whole
 

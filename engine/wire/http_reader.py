@@ -91,7 +91,7 @@ class Reader:
         if len(data) >= 5 and data[:5].upper() != b"HTTP/":
             raise _not_http(data)
         if len(data) >= self._room:
-            raise Lost("the headers of the answer are too large")
+            raise Lost("the headers of the response are too large")
         self._buffer = data
 
     def _read_head(self, head: bytes) -> None:
@@ -198,4 +198,4 @@ def _not_http(data: bytes) -> Lost:
 
 
 def _unreadable(why: str) -> Lost:
-    return Lost(Reason(f"not an HTTP answer: {why}", Cause.OTHER_PROTOCOL))
+    return Lost(Reason(f"not an HTTP response: {why}", Cause.OTHER_PROTOCOL))

@@ -31,7 +31,7 @@ HEADER = struct.Struct("<iiiiIB")  # length, request, response to, operation, fl
 MAX_MESSAGE = 48_000_000  # bytes, as the server limits them
 UNAUTHORIZED, AUTHENTICATION_FAILED, COMMAND_NOT_FOUND, NO_MECHANISM = 13, 18, 59, 334
 DATABASE = "chaosboard"  # for a connection that names none
-NOT_MONGODB = "not the answer of a MongoDB server"
+NOT_MONGODB = "not a response from a MongoDB server"
 
 
 class Settings(Protocol):

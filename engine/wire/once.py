@@ -46,7 +46,7 @@ async def _greet(
     try:
         line = await reader.readline()
         if not line.startswith(greeting):
-            raise Lost("not the answer of a server of this kind")
+            raise Lost("not a response from a server of this kind")
         await writer.start_tls(tls, server_hostname=host)
     except OSError as error:
         raise NotConnected(reason(error)) from None
@@ -63,7 +63,7 @@ async def _read(reader: asyncio.StreamReader, enough: Callable[[bytes], bool]) -
             break
         data += chunk
         if len(data) > MAX_ANSWER:
-            raise Lost("the answer is too large")
+            raise Lost("the response is too large")
     if not data:
         raise Lost(CLOSED_EARLY)
     return data

@@ -16,7 +16,7 @@ from engine.wire._errors import quoted_bodies
 from engine.wire.http import Http, Response
 from engine.wire.words import error_of, excerpt
 
-ODD = "not the answer of OpenSearch or Elasticsearch"
+ODD = "not a response from OpenSearch or Elasticsearch"
 ACTIVE = ("STARTED", "RELOCATING")  # the states of a shard's copy that has all acknowledged writes
 _API_KEY = re.compile(rb"[\w-]{20}:[\w-]{22}")  # ID and secret, which Elasticsearch hands out in base64
 

@@ -46,7 +46,7 @@ def ask(method: str, url: str, *, patience: float = 0.0, **request: Any) -> byte
             for chunk in answer.iter_bytes():
                 body += chunk
                 if len(body) > MAX_ANSWER:
-                    raise Lost("the answer is too large")
+                    raise Lost("the response is too large")
                 if monotonic() > end:
                     raise Lost(f"no complete answer within {patience:.0f} s")
             return bytes(body)

@@ -25,7 +25,7 @@ class Workload(ABC):
 
     clients: int = param(4, help="Number of clients.", least=1, most=1000)
     rate: float = param(
-        100.0, unit="rate", help="Operations per second of all clients.", least=0.1, most=20_000
+        100.0, unit="rate", help="Operations per second, summed over all clients.", least=0.1, most=20_000
     )
     timeout: float = param(2.0, unit="duration", help="Timeout of each operation.", least=0.001, most=60)
     placement: str = param(
@@ -36,7 +36,10 @@ class Workload(ABC):
     read_from: str = param(
         "leader",
         choices=READ_FROM,
-        help="Nodes for reads. Replicas can return stale data, which only counts if you expect linearizability.",
+        help=(
+            "Which nodes to read from. "
+            "Replicas can return stale data, which fails the run only if you expect linearizability."
+        ),
     )
     client: Json = param({}, help="Client options, for example {isolation: serializable} or {wait: 1}.")
 

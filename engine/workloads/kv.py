@@ -22,7 +22,11 @@ class Kv(Keyed):
     WRITES: ClassVar[tuple[str, ...]] = ("put", "append")
 
     appends: float = param(
-        0.0, unit="share", help="Share of writes that append. Slower to analyze.", least=0, most=0.9
+        0.0,
+        unit="share",
+        help="Share of writes that append. Appends make the analysis slower.",
+        least=0,
+        most=0.9,
     )
 
     def action(self) -> str:

@@ -24,8 +24,10 @@ class Queue(Workload):
     delivery: str = param(
         "auto",
         choices=("auto", "exactly-once", AT_LEAST_ONCE),
-        help="exactly-once: each message once and in order; at-least-once: only lost messages count; "
-        "auto: the usual one for the type of service.",
+        help=(
+            "exactly-once: each message once and in order; at-least-once: only lost messages count; auto: "
+            "the usual guarantee of the type of service."
+        ),
     )
 
     def __post_init__(self) -> None:

@@ -19,7 +19,9 @@ class Set(Workload):
     checkers: ClassVar[tuple[str, ...]] = ("set",)
     tells_lost: ClassVar[bool] = True
 
-    reads: float = param(0.0, unit="share", help="Share of reads of the whole set.", least=0, most=0.9)
+    reads: float = param(
+        0.0, unit="share", help="Share of operations that read the whole set.", least=0, most=0.9
+    )
 
     def action(self) -> str:
         return "add elements to a set"

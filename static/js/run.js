@@ -12,8 +12,8 @@ import { pill, shown } from './words.js'
 const RETRY = 2000 // ms
 const FIGURES_EVERY = 1000 // ms
 const RECENT = 5 // intervals
-const USERS = { up: 'Requests succeed', slow: 'Requests are slower than usual', partly: 'Some requests fail', down: 'Users are getting errors', waiting: 'Users are waiting for answers' }
-const CHECKS = { up: 'Health checks pass', slow: 'Health checks are slower than usual', partly: 'Some health checks fail', down: 'Health checks fail', waiting: 'Health checks get no answer' }
+const USERS = { up: 'Requests succeed', slow: 'Requests are slower than usual', partly: 'Some requests fail', down: 'Users are getting errors', waiting: 'Users are waiting for responses' }
+const CHECKS = { up: 'Health checks pass', slow: 'Health checks are slower than usual', partly: 'Some health checks fail', down: 'Health checks fail', waiting: 'Health checks get no response' }
 const PHASES = { preflight: 'Checking the nodes', baseline: 'Measuring normal behavior', judging: 'Writing the report', done: 'Writing the report' }
 
 const byId = (id) => document.getElementById(id)

@@ -62,7 +62,7 @@ function need({ caller, called, points, handle }) {
 /** What a node shows below its name: its share of the answers during a run, and whether clients reach it. */
 function note(service, { name }, services) {
   const asking = services.find((other) => other.needs.includes(service.id) && other.answered[name] !== undefined)
-  return [asking ? `${percent(asking.answered[name])} of answers` : '', cutOff(service, name) ? '✕ clients' : ''].filter(Boolean).join('\n')
+  return [asking ? `${percent(asking.answered[name])} of responses` : '', cutOff(service, name) ? '✕ clients' : ''].filter(Boolean).join('\n')
 }
 
 /** Whether a link between the clients and a node is blocked. */

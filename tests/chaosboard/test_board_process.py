@@ -43,7 +43,7 @@ def test_the_board_comes_up_outlives_its_parts_and_its_supervisor_and_leaves_not
     first.process.kill()
     first.process.wait(10)
     third = Command(state, port)
-    third.wait_for("of an earlier start")
+    third.wait_for("from an earlier start")
     third.wait_for("Press Ctrl-C to roll back all faults and stop")
     assert "password" not in third.printed()
 

@@ -60,11 +60,11 @@ def test_a_password_keeps_its_signs(written: str, value: str) -> None:
         (b"DB_PASSWORD=hunter2${HOME}", "DB_PASSWORD is ambiguous."),
         (rb'EMAIL_URL="smtp://me:hunter2\$@host"', "EMAIL_URL is ambiguous."),
         (b"URL=hunter2${UNSET}", "URL uses a variable that is not set."),
-        (b'URL="hunter2', "this is no setting."),
-        (b"URL: hunter2", "this is no setting."),
-        (b"hunter2", "this is no setting."),
-        (b"URL=hunter2\xfc", "URL is not text in UTF-8."),
-        (b"URL=hunter2\0", "URL is not text in UTF-8."),
+        (b'URL="hunter2', "this is not a setting."),
+        (b"URL: hunter2", "this is not a setting."),
+        (b"hunter2", "this is not a setting."),
+        (b"URL=hunter2\xfc", "URL is not valid UTF-8."),
+        (b"URL=hunter2\0", "URL is not valid UTF-8."),
         ("URL=“hunter2”".encode(), "URL has typographic quotes."),
     ],
 )
@@ -104,7 +104,7 @@ def test_a_wrong_line_stops_the_board_but_no_rollback(tmp_path: Path) -> None:
     (file := tmp_path / ".env").write_text(f"CHAOSBOARD_STATE={tmp_path}/state # ours\nDEBUG yes\n")
     kept = {name: value for name, value in os.environ.items() if name != "CHAOSBOARD_STATE"}
     code = ELSEWHERE + "from chaosboard.command import main; sys.exit(main())"
-    said = f"{file}, line 2: this is no setting. Write NAME=value, and close all quotes.\n"
+    said = f"{file}, line 2: this is not a setting. Write NAME=value, and close all quotes.\n"
     for words, ending in (("manage check", (1, said)), ("halt --reason test", (0, f"warning: {said}"))):
         command = [sys.executable, "-c", code, str(file), *words.split()]
         done = subprocess.run(command, cwd=ROOT, env=kept, capture_output=True, text=True)

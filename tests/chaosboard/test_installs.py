@@ -76,7 +76,7 @@ def test_discovery_installs_only_with_its_button(installs: list[str], admin_clie
     assert installs == []
     page = admin_client.post("/services/discovery/", {"install": ["kubernetes", "unknown"], "text": ""})
     assert installs == ["kubernetes"]
-    assert "Installing it failed: no space left. Run `" in page.text
+    assert "The installation failed: no space left. Run `" in page.text
 
 
 @pytest.mark.parametrize("action", ["test connection", "add service", "run"])
@@ -93,7 +93,7 @@ def test_an_action_installs_its_clients(installs: list[str], admin_client: Clien
         run.refresh_from_db()
         said = str(run.result)
     assert installs[0] == "asyncmy"
-    assert "Installing it failed: no space left." in said
+    assert "The installation failed: no space left." in said
 
 
 @pytest.mark.django_db(transaction=True)
@@ -108,7 +108,10 @@ def test_the_monitor_installs_nothing_and_calls_no_node_down(installs: list[str]
 def test_a_shared_link_installs_nothing(installs: list[str], admin_user: User, client: Client) -> None:
     report = reports.share(factories.run(state="done", verdict="held"), 1, "ada")
     for link in (report, sharing.share(admin_user, Period.WEEK, "1")):
-        assert "Only a signed-in user can install it." in client.get(f"{link.get_absolute_url()}pdf").text
+        assert (
+            "Only a signed-in user can install this package."
+            in client.get(f"{link.get_absolute_url()}pdf").text
+        )
     assert installs == []
     client.force_login(admin_user, "django.contrib.auth.backends.ModelBackend")
     client.get("/overview/report/pdf")
@@ -140,7 +143,10 @@ def test_few_requests_wait_for_the_one_install(
             until(lambda: sum(not each.done() for each in requests) == visitors.MAX_WAITING)
         finally:
             hanging.set()
-    assert sum("It is being installed." in each.result() for each in requests) == 16 - visitors.MAX_WAITING
+    assert (
+        sum("The package is being installed." in each.result() for each in requests)
+        == 16 - visitors.MAX_WAITING
+    )
     assert installs == ["asyncmy"]
 
 
@@ -148,5 +154,5 @@ def test_a_request_stops_waiting_and_validation_stays_possible(
     hanging: threading.Event, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(visitors, "PATIENCE", 0.0)
-    assert request().endswith("It is being installed. Try again in a minute.")
+    assert request().endswith("The package is being installed. Try again in a minute.")
     assert extras.why_not_installed("mariadb") == ""

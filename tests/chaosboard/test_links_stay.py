@@ -92,7 +92,7 @@ def test_no_request_fails_while_the_board_ends_crashes_and_starts_again(state: P
         second.process.kill()
         second.process.wait(DEADLINE)
         third = Command(state, port)
-        third.wait_for("of an earlier start")
+        third.wait_for("from an earlier start")
         third.wait_for("Press Ctrl-C to roll back all faults and stop")
         third.end()
 

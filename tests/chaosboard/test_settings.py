@@ -73,7 +73,7 @@ def test_the_settings_of_a_deployment_are_documented_and_pass_djangos_checks(tmp
     ("name", "value", "sentence"),
     [
         ("DATABASE_URL", "", "DATABASE_URL is empty. Use postgres://"),
-        ("REDIS_URL", "nonsense", "REDIS_URL is not a valid address. Use one such as redis://"),
+        ("REDIS_URL", "nonsense", "REDIS_URL is not a valid address. Use an address such as redis://"),
     ],
 )
 def test_every_process_names_a_wrong_setting(
@@ -100,12 +100,12 @@ def test_every_process_names_a_wrong_setting(
         (environment.page, "chaosboard.example.com", "is not a valid address"),
         (environment.hosts, "https://chaosboard.example.com", "Remove the scheme"),
         (environment.hosts, "chaosboard.example.com:443", "Remove the scheme, port and path"),
-        (environment.networks, "10.0.0.1/8", "10.0.0.1/8, which is no network"),
+        (environment.networks, "10.0.0.1/8", "10.0.0.1/8, which is not a network"),
         (environment.flag, "maybe", "Set it to 1 or 0"),
-        (environment.level, "loud", "Use one such as INFO"),
-        (lambda name: environment.choice(name, "", ["", "all"], "all"), "yes", "Use one such as all"),
+        (environment.level, "loud", "Use a value such as INFO"),
+        (lambda name: environment.choice(name, "", ["", "all"], "all"), "yes", "Use a value such as all"),
         (lambda name: environment.pairs(name, "sre=viewer"), "sre", "Use pairs such as sre=viewer"),
-        (environment.time_zone, "Mars/Base", "Use one such as UTC"),
+        (environment.time_zone, "Mars/Base", "Use a value such as UTC"),
         (lambda name: environment.number(name, 100), "2 GB", "Use digits, such as 100"),
     ],
 )

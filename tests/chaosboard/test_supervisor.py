@@ -112,7 +112,7 @@ def test_what_an_earlier_start_left_is_found_by_its_mark_and_stopped(state: Path
     )
     until(lambda: processes.marked(state))
     lines = preparation.clear_leftovers(state, state)
-    assert lines == ["Stopped 1 process of an earlier start: web."]
+    assert lines == ["Stopped 1 process from an earlier start: web."]
     assert processes.marked(state) == []
 
 
@@ -144,7 +144,7 @@ def test_a_state_directory_that_cannot_be_written_is_named_with_the_remedy(tmp_p
 
 
 def test_a_state_directory_with_too_long_a_path_is_named_with_the_remedy(tmp_path: Path) -> None:
-    with pytest.raises(CannotStart, match=r"too long for a socket in it: .* at most 92 characters"):
+    with pytest.raises(CannotStart, match=r"too long for a Unix socket: .* at most 92 characters"):
         preparation.make_state(tmp_path / ("x" * 120))
 
 

@@ -71,9 +71,12 @@ def test_anchors_are_read_as_what_they_stand_for() -> None:
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("recovery:\n\ttimeout: 5s\n", "line 2: this is not YAML: a tab indents the line"),
+        ("recovery:\n\ttimeout: 5s\n", "line 2: this is not YAML: the line is indented with a tab"),
         ("```yaml\nname: one\n```\n", "line 1: this is not YAML: it has a Markdown fence"),
-        ("name:\xa0one\ntarget: web\n", "line 2: this is not YAML: a no-break space"),
+        (
+            "name:\xa0one\ntarget: web\n",
+            "line 2: this is not YAML: this line or the one above has a no-break space",
+        ),
         ("name: a\tb\xa0c\ntarget: web: shop\n", "line 2: this is not YAML: mapping values are not allowed"),
     ],
 )

@@ -89,7 +89,7 @@ def new_postgres(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The address of a database that today's code has created. Its server takes those of the releases too."""
     with postgres.empty_database() as url:
         environ = environment(ROOT, tmp_path_factory.mktemp("state"), DATABASE_URL=url)
-        assert python(ROOT, environ, "-m", "chaosboard.manage", "migrate").startswith("Created the tables of")
+        assert python(ROOT, environ, "-m", "chaosboard.manage", "migrate").startswith("Applied ")
         yield url
 
 

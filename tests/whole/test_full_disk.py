@@ -54,4 +54,4 @@ def test_halting_needs_no_disk_space(board: Board, server: Server) -> None:
     command = [sys.executable, "manage.py", "halt", "--reason", "once more"]
     done = subprocess.run(command, cwd=ROOT, env=environ, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert "Below 64 MiB, no fault is injected" in board.client.get("/").text
+    assert "needs 64 MiB free to inject a fault" in board.client.get("/").text

@@ -44,7 +44,9 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
             return []
         saved = {row.name: row.target for row in version.fault_services.select_related("target")}
     if names - saved.keys():
-        raise Refused("A service with a fault was deleted.", "Edit the experiment.")
+        raise Refused(
+            "This experiment injects a fault into a service that was deleted.", "Edit the experiment."
+        )
     for name, service in saved.items():
         if not Target.objects.filter(pk=service.pk).exists():
             raise Refused(f"Your role doesn't allow faults on {_shown(service, target)}.", ASK)
@@ -62,7 +64,7 @@ def refuse_lost_role(services: list[Target], target: Target, username: str) -> N
         user = User.objects.filter(username=username, is_active=True).first()
         if not (user and user.has_perm("accounts.run", service)):
             why = f"{username} lacks the role Operator for {_shown(service, target)}."
-            raise Refused(why, "Have an operator of both services set it up again.")
+            raise Refused(why, "Ask a user with the role Operator for both services to set it up again.")
 
 
 def _shown(service: Target, target: Target) -> str:

@@ -49,7 +49,10 @@ class Risk:
         if self.ends_all:
             return f"{name} loses all data that it has not saved to disk."
         if self.may_end_leader:
-            return f"If the leader of {name} restarts, it loses what is not on its disk, and its replicas copy that loss."
+            return (
+                f"If the leader of {name} restarts, it loses any data that is not on disk, and its "
+                "replicas then lose that data too."
+            )
         return f"A replica of {name} must copy its data from the leader again."
 
 

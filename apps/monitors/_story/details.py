@@ -125,7 +125,7 @@ class Details(Summary):
         if failed := [row for row in rows if row["failed"]]:
             return f"checks of {self._names(failed)} failed"
         if not (rows := list(filter(self.was_checked, rows))):
-            return "no check stands for users"
+            return "no check measures the impact on users"
         if any(row["has_journeys"] for row in rows):
             return f"checks and journeys of {self._names(rows)} passed"
         return self.remaining or f"health checks of {self._names(rows)} passed, no journey is monitored"

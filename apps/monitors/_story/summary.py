@@ -149,7 +149,7 @@ class Summary:
             return f"{self.remaining}."
         if self.impact:
             return f"Users {'were' if is_over else 'are'} not affected."
-        return "The effect on users is unknown." if self.incident.noticed else ""
+        return "The impact on users is unknown." if self.incident.noticed else ""
 
     @property
     def text(self) -> str:

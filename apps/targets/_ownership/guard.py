@@ -48,7 +48,7 @@ class RunGuard:
 
     def _refuse_foreign(self, service: EngineTarget, node: Node, footprint: Footprint) -> None:
         if self._is_foreign[service.name, footprint]:
-            why = f"{node.name} is also a node of another team."
+            why = f"{node.name} also belongs to another team's service."
             raise Refused(why, "Correct the node, or ask an administrator.")
 
     def _resolve(self, service: EngineTarget, nodes: Sequence[Node]) -> list[Footprint]:

@@ -47,7 +47,10 @@ class Command(VerdictCommand):
     def add_arguments(self, parser: CommandParser) -> None:
         assess_command.add_arguments(parser)
         parser.add_argument(
-            "--confirm", default="", metavar="NAME", help="the environment's name, where it asks for it"
+            "--confirm",
+            default="",
+            metavar="NAME",
+            help="the environment's name, if it requires confirmation",
         )
 
     def handle(self, *args: Any, **options: Any) -> None:
@@ -84,7 +87,7 @@ def _assess(arguments: Namespace) -> int:
             )
         _print_plan(services.plan_of(assessment), verbose=verbose)
     if assessment.state == State.ASKED and assessment.approval:
-        raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow it.")
+        raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow the assessment.")
     print(f"Assessment {assessment.pk}: {_links.absolute(assessment.get_absolute_url())}", flush=True)
     if assessment.active and not _has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
@@ -103,11 +106,11 @@ def _service(name: str) -> Target:
         names = list(Target.objects.values_list("name", flat=True))
     except DatabaseError:
         raise Refused(
-            f"{name} is no file, and chaosboard's database does not answer.",
+            f"{name} is not a file, and chaosboard's database does not answer.",
             "Name a file, or start chaosboard.",
         ) from None
     if name not in names:
-        raise BadInput([Problem("", f"{name!r} is no file and no service; {suggest(name, names)}")])
+        raise BadInput([Problem("", f"{name!r} is neither a file nor a service; {suggest(name, names)}")])
     target: Target = Target.objects.get(name=name)
     return target
 
@@ -165,7 +168,7 @@ def _follow(assessment: Assessment, wait: float, progress: "_Progress") -> str:
         elif was != State.WAITING:
             assess_progress.print_wait(services.plan_of(assessment), assessment.reason)
         elif monotonic() - worked_at >= wait:
-            return f"{assessment.reason} Stopped after the time of --wait."
+            return f"{assessment.reason} Stopped because the --wait time ran out."
         if _has_worker():
             served_at = monotonic()
         elif monotonic() - served_at >= MAX_ABSENCE:

@@ -9,7 +9,7 @@ from engine.errors import Refused
 
 
 class Command(BaseCommand):
-    help = "Copies all data into an empty database, such as from SQLite to PostgreSQL. The old one stays as it is."
+    help = "Copies all data into an empty database, such as from SQLite to PostgreSQL. The old database is not changed."
     requires_system_checks = []
 
     def add_arguments(self, parser: CommandParser) -> None:

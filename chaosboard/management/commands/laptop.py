@@ -8,7 +8,7 @@ from engine import ROOT
 
 
 class Command(BaseCommand):
-    help = "Runs all of chaosboard in the container of its image, to test the containers of the same engine."
+    help = "Runs all of chaosboard in one container, to test other containers on the same Docker engine."
     requires_system_checks = ()
 
     def handle(self, *args: Any, **options: Any) -> None:

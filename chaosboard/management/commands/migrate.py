@@ -33,7 +33,7 @@ class Command(migrate.Command):
             if migrations := _at_once(executor):
                 _create_tables(executor, migrations)
                 if options["verbosity"]:
-                    self.stdout.write(f"Created the tables of {len(migrations)} migrations.")
+                    self.stdout.write(f"Applied {len(migrations)} database migrations.")
         super().handle(*args, **options)
 
 

@@ -60,7 +60,10 @@ class Command(VerdictCommand):
         )
 
         parser.add_argument(
-            "--confirm", default="", metavar="NAME", help="the environment's name, where it asks for it"
+            "--confirm",
+            default="",
+            metavar="NAME",
+            help="the environment's name, if it requires confirmation",
         )
 
     def execute(self, *args: Any, **options: Any) -> Any:

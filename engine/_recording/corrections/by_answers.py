@@ -35,7 +35,8 @@ def waits(script: Script, seen: Seen) -> list[Problem]:
             )
             notes.append(
                 Problem(
-                    draft.line, f"It is now repeated until the work is done, for at most {likeness.POLL}."
+                    draft.line,
+                    f"This request is now repeated until the work is done, for at most {likeness.POLL}.",
                 )
             )
     return notes
@@ -71,7 +72,9 @@ def loosened(script: Script, seen: Seen, mark: str) -> list[Problem]:
     )
     if reply.status == 404 and is_early and not draft.keep and "{mark}" in draft.path:
         script.steps.remove(draft)
-        return [Problem(draft.line, "Left out: it reads what the pass has not made yet.")]
+        return [
+            Problem(draft.line, "Left out: this request reads data that the journey has not created yet.")
+        ]
     if seen.cause is Cause.OTHER_REDIRECT and reply.redirect and reply.status < 400:
         old, new = (
             draft.good["redirects_to"].split("/"),
@@ -80,7 +83,7 @@ def loosened(script: Script, seen: Seen, mark: str) -> list[Problem]:
         is_back = "/".join(new).rstrip("/") in {d.resource for d in script.drafts[: seen.failed + 1]}
         if len(old) == len(new) > 2 and old[1] == new[1] and not is_back and not logins.is_login(draft):
             draft.good["redirects_to"] = "/".join(a if a == b else "*" for a, b in zip(old, new, strict=True))
-            return [Problem(draft.line, f"It may now redirect to {draft.good['redirects_to']}.")]
+            return [Problem(draft.line, f"This request may now redirect to {draft.good['redirects_to']}.")]
     has_gone = bool(reply.redirect) or not reply.page or reply.page.css_first('input[type="password"]')
     if seen.cause is Cause.MISSING_TEXT and not draft.writes and draft.keep and not has_gone:
         text = draft.good.pop("contains")

@@ -18,7 +18,12 @@ class Choice(NamedTuple):
     def apply(self, script: Script) -> list[Problem]:
         draft = script.drafts[self.position]
         draft.headers["Referer"] = self.referer
-        return [Problem(draft.line, "It now sends its Referer, since it is refused without one.")]
+        return [
+            Problem(
+                draft.line,
+                "This request now sends its Referer header, because the service refuses it otherwise.",
+            )
+        ]
 
 
 def of_reads(calls: Iterable[Call]) -> dict[str, str]:

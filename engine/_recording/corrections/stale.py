@@ -59,7 +59,7 @@ def take(script: Script, position: int, value: Value, giver: int, offer: Offer) 
     source = drafts[position - 1 if offer.expression.startswith("cookie:") else giver]
     drafts[position].replace(value, scheme + kept.keep(source, offer.name, offer.expression, drafts))
     name = "The id in its path" if value.where == "path" else value.name
-    return Problem(drafts[position].line, f"{name} is now kept from the answer to {source.line}.")
+    return Problem(drafts[position].line, f"{name} is now kept from the response to {source.line}.")
 
 
 def _by_name(script: Script, seen: Seen) -> Iterator[Problem]:
@@ -132,7 +132,7 @@ def _as_name(script: Script, seen: Seen) -> Iterator[Problem]:
                 pattern = f"regex:name=[\"']([0-9a-f]{{{len(old)}}})[\"']"
                 name = kept.keep(script.drafts[i - 1], "token", pattern, script.drafts)
                 draft.body = {name if key == old else key: text for key, text in draft.body.items()}
-                yield Problem(draft.line, "The name of a hidden field is now kept from its form.")
+                yield Problem(draft.line, "The name of a hidden field is now read from its form each time.")
 
 
 def _passwords(script: Script, seen: Seen) -> Iterator[Problem]:
@@ -152,7 +152,7 @@ def _passwords(script: Script, seen: Seen) -> Iterator[Problem]:
                     script.setup, script.steps = script.steps[: i + 1], script.steps[i + 1 :]
                     for one in script.drafts:
                         one.headers = {k: text for k, text in one.headers.items() if k.lower() != "cookie"}
-                yield Problem(draft.line, f"{value.name} is a password, and is now sealed.")
+                yield Problem(draft.line, f"{value.name} is a password, and is now encrypted.")
 
 
 def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
@@ -169,7 +169,7 @@ def _cookies(script: Script, seen: Seen) -> Iterator[Problem]:
         if rest != pairs:
             del draft.headers[value.name]
             draft.headers |= {value.name: "; ".join(rest)} if rest else {}
-            yield Problem(draft.line, "Its pasted cookies yield to those that the service sets.")
+            yield Problem(draft.line, "Cookies that the service sets now replace the pasted cookies.")
 
 
 def _is_stale(value: Value, offer: Offer, draft: Draft, is_refused: bool) -> bool:

@@ -20,7 +20,7 @@ from engine.json_object import Json
 from engine.text import join
 
 CONFLICTS = (400, 409, 412, 422, 500)  # a database's unique index often ends in a 500
-REFUSED = "since the service refuses it a second time"
+REFUSED = "because the service refuses duplicates"
 CARRIES = "so that its data can be found"
 REPEATS = "since the service may ignore a request that repeats it"
 _ID = re.compile(r"\b(id|uid|uuid|guid|key|nonce)$")

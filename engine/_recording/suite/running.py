@@ -52,7 +52,7 @@ def check(command: Sequence[str]) -> None:
     if seccomp.why_not_available():
         raise Refused(
             "Can't watch a command here: that needs Linux 5.6, outside `exec`, and SYS_PTRACE in a container.",
-            f"Add that, or {INSTEAD}",
+            f"Meet these requirements, or {INSTEAD}",
         )
 
 
@@ -75,7 +75,7 @@ def record(command: Sequence[str], service: Target) -> Recording:
         raise _nothing_seen(url, status, facts)
     _name_tests(entries, reports)
     notes = {
-        f"The command ended with status {status}. Its requests are used all the same.": status,
+        f"The command ended with status {status}. Its requests are used anyway.": status,
         f"Only the first {count(len(entries), 'request')} are recorded.": facts["full"],
         "Some connections were not HTTP/1.1 or could not be decrypted. They are not recorded.": facts[
             "unread"
@@ -137,7 +137,7 @@ def _name_tests(entries: Sequence[Json], reports: Sequence[Json]) -> None:
 
 def _malformed(requests: Sequence[str]) -> tuple[str, str]:
     return (
-        f"The answer to {join(requests[:5])} is not valid HTTP/1.1, so the rest of its connection is not recorded.",
+        f"The response to {join(requests[:5])} is not valid HTTP/1.1, so the rest of its connection is not recorded.",
         "Check its headers with `curl -i`.",
     )
 
@@ -150,14 +150,18 @@ def _nothing_seen(url: str, status: int, facts: dict[str, list[str]]) -> Refused
     if facts["malformed"]:
         return Refused(*_malformed(facts["malformed"]))
     if facts["connected"]:
-        what = f"The command connected to {url}, but got no answer in HTTP/1.1."
+        what = f"The command connected to {url}, but got no HTTP/1.1 response."
         return Refused(what, f"Check the scheme that the tests use, or {INSTEAD}")
     if others := facts["elsewhere"]:
-        remedy = "Give the address that the tests use, or point them at this one, without a proxy."
+        remedy = "Enter the address that the tests use, or point the tests directly at this address."
         return Refused(f"{what}, only to {join(others[:5])}.", remedy)
     if status:
-        return Refused(f"{what}, and ended with status {status}.", "Make it work on its own, and try again.")
+        return Refused(
+            f"{what}, and ended with status {status}.",
+            "Check that the command works without chaosboard, and try again.",
+        )
     return Refused(
         f"{what}, and opened no connection.",
-        "Run tests that call the running application, not a test client, and not from a container.",
+        "Run tests that call the running application over the network. "
+        "In-process test clients and containers can't be recorded.",
     )

@@ -20,28 +20,30 @@ MAX_NAMED = 3  # calls in one sentence
 ALWAYS = (checks.WRONG_STATUS, checks.WRONG_ANSWER, checks.RETRY_REFUSED, checks.NO_RECONNECT, checks.CRASH)
 OF_EFFECTS = (checks.LOST, checks.DUPLICATE)
 ENDLESS_MAIL = (
-    "SMTP has no idempotency key. Make {service} note that a mail may have been sent before it waits for the answer. "
-    "Send it again at most once, with the same Message-ID."
+    "SMTP has no idempotency key. "
+    "Make {service} record each attempt before it waits for the mail server's reply. "
+    "Resend at most once, with the same Message-ID."
 )
 MAIL_IN_DOUBT = (
-    "SMTP has no idempotency key, so {service} must lose or repeat a mail whose answer is missing. "
-    "Choose which is acceptable, and log each such mail."
+    "SMTP has no idempotency key. "
+    "If the server's reply is lost, {service} risks either losing the e-mail or sending it twice. "
+    "Choose which is acceptable, and log each case."
 )
 SENT_AGAIN = (
     "Let clients send an idempotency key to {service}, or reject the second write with a unique constraint."
 )
 REPEATED_WRITE = (
-    "Give the write a unique key, so that its repeat changes nothing. Otherwise don't repeat a write whose answer is "
-    "missing."
+    "Give the write a unique key, so that repeating it changes nothing. "
+    "Otherwise, don't retry a write that got no response."
 )
 LEFT_WRITE = (
-    "If that write must not stay alone, make it the last step, or reverse it when a later call fails. "
-    "Add an effect for each write to have chaosboard check what is left."
+    "If that write is wrong without the later steps, do it last, or reverse it when a later call fails. "
+    "Add a data check for each write to see what remains."
 )
 GAPS = {
     traced_calls.LEFT_OUT: (
         "The time limit left out {count}",
-        "A full assessment tries them all once its defects are fixed, or if it has a --baseline.",
+        "A full assessment tests all calls once the defects are fixed, or if you pass --baseline.",
     ),
     traced_calls.NOT_HIT: ("{count} found no such call", ""),
     traced_calls.UNSETTLED: (
@@ -58,11 +60,11 @@ GAPS = {
     ),
     traced_calls.OTHER_TRAFFIC: (
         "{count} may have hit the same call of other traffic",
-        "Let the services pass on the header traceparent, or stop other traffic. Then assess again.",
+        "Let the services forward the traceparent header, or stop other traffic. Then assess again.",
     ),
     traced_calls.PART_USED: (
         "Under {count}, the request succeeded with only a part of the response",
-        "Check what the caller stored. To have that checked, let an effect count only whole answers.",
+        "Check what the caller stored. To automate that, add a data check that counts only complete records.",
     ),
 }
 
@@ -139,7 +141,9 @@ def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
     confirmed = {p.kind for _, p in problems if p.level != traced_calls.DOUBT}
     for kind in dict.fromkeys(p.kind for _, p in problems if p.kind not in confirmed):
         own = [row for row, p in problems if p.kind == kind]
-        yield NotMeasured(f"Only some tries showed {kind}, on {_named(own)}", "See the run for these tries.")
+        yield NotMeasured(
+            f"Only some attempts showed {kind}, on {_named(own)}", "See the run for these attempts."
+        )
 
 
 def _has_exited(observation: Observation) -> bool:

@@ -34,7 +34,7 @@ def known_from(baseline: Report) -> Known:
     """Raises BadInput for a baseline that does not say what it has tested."""
     arrows = {(cell.service, cell.dependency) for cell in baseline.matrix if cell.answers}
     if not arrows:
-        why = "The baseline has no `matrix` with answers. Use the whole --json file of a full assessment."
+        why = "The baseline has no results for single calls in `matrix`. Use the whole --json file of a full assessment."
         raise BadInput([Problem("--changed", why)])
     defects = [finding for finding in baseline.findings if not finding.is_risk]
     suspects = {entry.rpartition(" ")[0] for finding in defects for entry in finding.shown_by}

@@ -54,7 +54,7 @@ def _suspected(finding: Finding) -> str:
 
 def _found(habit: Sequence[Finding]) -> str:
     finding, *others = habit
-    also = f" The same holds for {text.join([other.dependency for other in others])}." if others else ""
+    also = f" The same applies to {text.join([other.dependency for other in others])}." if others else ""
     state = f"known, {finding.severity}" if finding.new is False else finding.severity
     at = f" At {finding.location}." if finding.location else ""
     return f"Found {finding.kind} ({state}): {finding.text}{at}{also}"

@@ -23,7 +23,7 @@ SCHEMA = "https://json.schemastore.org/sarif-2.1.0.json"
 GIT_TIMEOUT = 20  # seconds
 MAX_DESCRIPTION = 512  # characters; GitHub takes 1,024, and escaping may double them
 INCOMPLETE = "The assessment is incomplete, so findings may be missing."
-STILL_OPEN = "From the baseline: no run has ruled it out."
+STILL_OPEN = "This finding is from the baseline, and no run has shown that it is fixed."
 
 
 @dataclass(frozen=True)

@@ -39,7 +39,7 @@ def table(plan: Plan, record: Record, history: Sequence[Observation], reading: R
         *_of_searches(plan, record),
     ]
     if not (proven or history):
-        rows.append(planned.obstacle(plan, "No fault has a result."))
+        rows.append(planned.obstacle(plan, "No fault produced a result."))
     return Table(rows, measured.checks)
 
 
@@ -53,7 +53,7 @@ def _of_replaced(record: Record) -> Iterator[CoverageRow]:
             row = row_of(NotTested(*place, changes.LEFT_OUT, changes.REMEDY), LEFT_OUT)
             yield replace(row, step=step.only([question]).key)
         else:
-            yield CoverageRow(*place, LEFT_OUT, reason="The faults on single calls have tested this.")
+            yield CoverageRow(*place, LEFT_OUT, reason="This was already tested by failing single calls.")
 
 
 def _of_searches(plan: Plan, record: Record) -> Iterator[CoverageRow]:

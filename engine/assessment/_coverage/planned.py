@@ -11,7 +11,10 @@ from engine.assessment.questions import is_search
 from engine.assessment.result import LEFT_OUT, UNKNOWN, CoverageRow
 
 NOT_REACHED = "The assessment has not reached these faults.", "Resume the assessment.", CONTINUE
-UNPROVEN = "The fault had no measured effect, or it was not rolled back.", "See its run, and run it again."
+UNPROVEN = (
+    "The fault had no measured effect, or it was not rolled back.",
+    "Open the run to see why, then run it again.",
+)
 
 
 def left_out(plan: Plan) -> Iterator[CoverageRow]:
@@ -64,7 +67,11 @@ def unanswered(
         yield from rows
         is_done = is_excused or (step.whole in proven and not record.open_part(step))
         if not is_done and not any(row.blocks_pass for row in rows):
-            reason = "The step is not finished." if step.whole in proven else "No fault hit enough calls."
+            reason = (
+                "The step is not finished."
+                if step.whole in proven
+                else "No fault affected enough calls to give a result."
+            )
             yield CoverageRow(step.service, step.dependency, "", UNKNOWN, reason=reason, blocks_pass=True)
 
 

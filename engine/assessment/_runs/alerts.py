@@ -16,18 +16,21 @@ SILENT_HARM, OTHER_HARM = 60, 30
 KINDS = (kinds.SILENT_OUTAGE, kinds.WRONG_ALERT)
 PROVEN_BY = "; delivery: "  # in a finding's `limit`, before the states of delivery that can close it
 ADD_RULE = (
-    "Alert on the errors or the reachability of {service}. If such a rule exists, check its expression, "
-    "its `for` and how often its data is scraped."
+    "Alert on the errors or the reachability of {service}. "
+    "If such a rule exists, check its expression, its `for` duration and the scrape interval."
 )
 ADD_LABELS = (
     " Other alerts fired. If one of them is about {service}, put its `service` or `job` into `alert_labels`."
 )
 UNWANTED = (
     "Unwanted alert",
-    "Raise the threshold or the `for` of the rule, or make {service} tolerate the fault.",
+    "Raise the alert rule's threshold or `for` duration, or make {service} tolerate the fault.",
 )
-OTHER_LABELS = "Alert with other labels", "Add the expected labels to the rule, so that it reaches its route."
-LATE_RULE = "Late alert", "Shorten the `for` of the rule, or its intervals of scraping and evaluation."
+OTHER_LABELS = (
+    "Alert with other labels",
+    "Add the expected labels to the rule, so that the alert matches its route.",
+)
+LATE_RULE = "Late alert", "Shorten the alert rule's `for` duration, or the scrape and evaluation intervals."
 LATE_ROUTE = (
     "Late notification",
     "Check the `group_wait` and `group_interval` of the alert's route, and the `for` of its rule.",

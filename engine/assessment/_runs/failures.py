@@ -159,7 +159,11 @@ def why_not_gone(record: RunRecord, finding: Finding) -> str:
     if any(no_longer_waits(observation, finding) for observation in record.observations):
         return ""
     if finding.kind in (kinds.SILENT_OUTAGE, kinds.WRONG_ALERT):
-        return "" if _meets(result, finding.limit) else "The run did not meet the same expectation of alerts."
+        return (
+            ""
+            if _meets(result, finding.limit)
+            else "The run did not meet the alert expectation that this finding is about."
+        )
     if finding.kind == kinds.LOST_WRITES:
         lost = result.operations.lost if result.operations and result.operations.acknowledged else None
         if lost is None:

@@ -48,7 +48,9 @@ def why_not_cleared(record: RunRecord, finding: Finding) -> str:
     if is_repeat and finding.kind in alerts.KINDS:
         return alerts.why_not_gone(record, finding)
     if not finding.step:
-        return failures.why_not_gone(record, finding) if is_repeat else "The run is of another experiment."
+        return (
+            failures.why_not_gone(record, finding) if is_repeat else "The run belongs to another experiment."
+        )
     if finding.is_risk and is_repeat:  # it was a finding only because of the missed limit
         return failures.why_not_gone(record, replace(finding, kind=kinds.MISSED_LIMIT))
     checks = _checking.check_all(record.observations)

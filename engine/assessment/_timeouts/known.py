@@ -12,8 +12,8 @@ from engine.assessment.questions import Trait, named
 from engine.judge.call_result import CallsUnderFault
 
 WAITS = (
-    Reason("Further silent faults would only show the missing timeout again.", Cause.NO_TIMEOUT),
-    "Set it, and assess again.",
+    Reason("More faults that make calls hang would only show the same missing timeout.", Cause.NO_TIMEOUT),
+    "Set the timeout, and assess again.",
 )
 CONFIRMING = 2  # runs
 

@@ -16,7 +16,7 @@ from engine.target import split_address
 
 ENDLESS = 30.0  # seconds of a wait that the rollback has ended
 UNTIL_DEATH = 25.0  # seconds of a wait that the death of its process has ended
-SEVERAL = "Several calls of {} waited at once, so their stacks can't be told apart. Verify the finding to get its line."
+SEVERAL = "Several calls of {} waited at once, so their stacks can't be told apart. Verify the finding to get its line of code."
 
 
 class HeldCall(NamedTuple):

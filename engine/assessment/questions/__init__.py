@@ -25,7 +25,7 @@ MIN_CALLS = 3
 FIRST_CALL = 35.0  # seconds for which a fault waits for a call, as behind a cache or an open circuit breaker
 RETRY_AFTER = 1.0  # seconds that a throttled HTTP call is told to wait
 SPEAKS_HTTP = ("http", "grpc")
-NO_EFFECTS = "Add a journey that changes data, with an effect: a query that finds what it saved."
+NO_EFFECTS = "Add a journey that changes data, with a data check: a query that finds what it saved."
 
 
 class Trait(Flag):

@@ -32,8 +32,9 @@ class ColdStart(Question):
             return []
         if not (outages := list(_outages(subject, caller))):
             raise Refused(
-                f"Can't keep {subject.service.name} away from a new process of {caller.name}.",
-                f"Point {caller.name} at a link: a node of {subject.service.name} with an upstream address.",
+                f"Can't block the calls from a new process of {caller.name} to {subject.service.name}.",
+                f"Route the calls of {caller.name} through the link proxy: "
+                f"give a node of {subject.service.name} an upstream address.",
             )
         # A node that still works could hide one that does not, so all restart if the blast radius allows it.
         return [

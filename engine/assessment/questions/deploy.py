@@ -44,7 +44,7 @@ class Deploy(Question):
         if any(node.control == "kubernetes" for node in service.nodes):
             if subject.is_called_directly:
                 raise Refused(
-                    f"The journeys call the pods of {service.name} directly, and users don't.",
+                    f"The journeys call the pods of {service.name} directly, but real users go through its Service.",
                     "Set its `entry` to the address of its Service.",
                 )
             return [_rollout(names) for names in choices]

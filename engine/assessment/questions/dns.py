@@ -25,12 +25,12 @@ class Dns(Question):
         if not names and not all(map(_is_contained, (service, caller or service))):
             return []
         if not caller:
-            raise Refused("Lookups can fail only on the caller's side.")
+            raise Refused("DNS faults can only be injected on the caller's side.")
         for other in subject.services:
             if other.name in caller.depends_on and other.name != service.name and names & _host_names(other):
                 raise Refused(
                     f"{service.name} shares its host name with {other.name}, so both would fail.",
-                    "Give each its own name.",
+                    "Give each service its own host name.",
                 )
         parameters = {**subject.calls, "fail_lookups": True, "may_miss": True}
         return [[subject.timing.sampled("disconnect", parameters, 10, detected=subject.is_optional)]]

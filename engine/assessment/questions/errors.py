@@ -16,7 +16,9 @@ class Errors(Question):
     def scenarios(self, subject: Subject) -> list[Scenario]:
         service = subject.service
         if service.kind not in SPEAKS_HTTP:
-            remedy = "If it speaks HTTP or gRPC, give it that type." if service.kind == "tcp" else ""
+            remedy = (
+                "If the service uses HTTP or gRPC, set its type accordingly." if service.kind == "tcp" else ""
+            )
             raise Refused(f"Errors can be injected only into HTTP and gRPC, not into {service.kind}.", remedy)
         if service.connection.tls and not subject.at_caller:
             raise Refused(f"TLS hides the requests to {service.name}.")

@@ -25,6 +25,8 @@ class LeaderDemoted(Question):
         if subject.failover:  # a manager such as Patroni or Sentinel moves the clients too
             return [[Asking("transfer-leader", {"nodes": "leader"}, *timing)]]
         if not service.entry:  # clients that know only the old leader would stay broken
-            remedy = "Give it the `entry` address that follows its leader."
-            raise Refused(f"Nothing is known to move the clients of {service.name} to a new leader.", remedy)
+            remedy = "Set the service's `entry` to an address that always points to the leader."
+            raise Refused(
+                f"chaosboard doesn't know how the clients of {service.name} find a new leader.", remedy
+            )
         return [[Asking("kill", {"nodes": "leader"}, *timing)]]

@@ -32,7 +32,10 @@ class Locked(Question):
             )
             effect, table = next(tables, (None, ""))
             if not effect:
-                raise Refused(f"No table of {service.name} is known to lock.", "Add an effect with `sql`.")
+                raise Refused(
+                    f"chaosboard doesn't know which table of {service.name} to lock.",
+                    "Add a data check with `sql`.",
+                )
             parameters |= {"table": table} | ({"database": effect.database} if effect.database else {})
         elif len(service.nodes) > 1:  # Sentinel takes a paused primary for a dead one
             return []

@@ -28,7 +28,7 @@ class Moved(Question):
         if not names and not all(map(_is_contained, (service, caller or service))):
             return []
         if not caller:
-            raise Refused("An address can move only on the caller's side.")
+            raise Refused("A change of address can only be injected on the caller's side.")
         # A container gets a new address whatever the TTL of its name says.
         ttl = max(map(_ttl, names), default=0) if subject.is_live and not _is_contained(service) else 0
         if ttl > MAX_TTL:

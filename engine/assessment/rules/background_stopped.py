@@ -36,8 +36,8 @@ class BackgroundStopped(Rule):
     title = "Background work stopped"
     harm = 70
     fix = (
-        "Make {service} catch the errors of {dependency} inside its background loop: log the error, wait a moment, "
-        "and go on. Connect and subscribe again if the connection broke."
+        "Make {service} catch the errors of {dependency} inside its background loop: "
+        "log the error, wait a moment, and continue. Connect and subscribe again if the connection broke."
     )
     category = RECOVERY
     explains = (kinds.NO_RECONNECT,)
@@ -86,6 +86,6 @@ def _unobserved(observation: Observation) -> NotMeasured | None:
     for caller in observation.step.callers:
         for report in _logged.ended_threads(observation, caller):
             if report.row["fault"] == observation.fault.id:
-                reason = f"{_ended(observation, report)}, and no effect shows whether its work goes on"
-                return NotMeasured(reason, "Add an effect that finds the result of that work.")
+                reason = f"{_ended(observation, report)}, and no data check shows whether its work continues"
+                return NotMeasured(reason, "Add a data check that finds the result of that work.")
     return None

@@ -10,7 +10,7 @@ from engine.assessment.rules._directness import directness_by
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import DUPLICATED
 
-WITHOUT_FAULT = "Reject the second write, for example with a unique constraint. Search your logs for the marks to find it."
+WITHOUT_FAULT = "Reject the second write, for example with a unique constraint. Search your logs for the test IDs to find it."
 
 
 class DuplicateEffect(Rule):
@@ -29,7 +29,7 @@ class DuplicateEffect(Rule):
     category = DATA
     chart = kinds.MARKS
     provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS | Trait.INTERRUPTS_JOBS
-    needs = "a journey with an effect, and lost responses"
+    needs = "a journey with a data check, and lost responses"
     about = About.DUPLICATES
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:

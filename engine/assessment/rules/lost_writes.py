@@ -33,7 +33,7 @@ class LostWrites(Rule):
     identity = ("dependency",)
     category = DATA
     chart = kinds.MARKS
-    needs = "a journey with an effect, and a store that can be killed"
+    needs = "a journey with a data check, and a store that can be killed"
     about = About.LOSSES | About.SETTINGS
 
     def is_tested_by(self, observation: Observation) -> bool:

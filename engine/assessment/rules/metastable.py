@@ -19,7 +19,7 @@ class Metastable(Rule):
 
     title = "Metastable failure"
     harm = 60
-    fix = "Shed load: bound the queues of {service}, drop requests whose caller has left, and limit retries."
+    fix = "Shed load: bound the queues of {service}, drop requests whose caller has disconnected, and limit retries."
     identity = ("service",)
     category = RECOVERY
     at_raised_load = True

@@ -25,8 +25,8 @@ class NestedTimeouts(Rule):
     title = "Nested timeouts"
     harm = 15
     fix = (
-        "Make {service} pass the deadline of each request on to {dependency}. Otherwise keep its timeout, times its "
-        "attempts, below that of its caller."
+        "Make {service} pass the deadline of each request on to {dependency}. "
+        "Otherwise, keep the total time of all attempts below the caller's timeout."
     )
     chart = kinds.WAIT
     is_habit = True

@@ -34,10 +34,8 @@ RESUME = (
     "Make {} reconnect to {} after an error, and renew its subscriptions and consumers. "
     "Catch errors inside each background loop."
 )
-AFTER_FULL_DISK = (
-    "Make {} go on after a failed write: catch the error, also inside each background loop, and try again."
-)
-AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, or rebuild them at its start."
+AFTER_FULL_DISK = "Make {} continue after a failed write: catch the error, including inside each background loop, and try again."
+AFTER_OWN_RESTART = "Keep sessions and other state of {} outside its processes, or rebuild them at startup."
 
 
 class NoReconnect(Rule):
@@ -116,7 +114,9 @@ def _still_failing(observation: Observation, history: History) -> Outcome:
     if observation.healed_idle and all(journey.name in logging_in for journey in journeys):
         reason = f"Reconnect: {text.uncapitalize(sentence)}, but worked after a new login"
         return NotMeasured(
-            reason, "Journeys log in again after a 401. See what they got instead.", is_inconclusive=True
+            reason,
+            "Journeys log in again after a 401. Check which status the service returned instead.",
+            is_inconclusive=True,
         )
     caller = observation.caller(journeys[0])
     sentence += ", and worked later without a restart" if observation.healed_idle else ""

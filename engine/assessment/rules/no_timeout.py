@@ -116,7 +116,8 @@ def _after_lock(observation: Observation) -> Outcome:
     """No meter sees these calls, so only the passes show that the caller gave up."""
     if all(journey.under.impact != FAILED for journey in observation.journeys):
         return NotMeasured(
-            "Timeout: no request waited for the lock", "Add an effect on what a request writes itself."
+            "Timeout: no request waited for the lock",
+            "Add a data check for a table that the request writes to directly.",
         )
     if observation.cut_after:
         return NotMeasured(

@@ -32,13 +32,13 @@ class PartialEffect(Rule):
     category = DATA
     chart = kinds.MARKS
     provoked_by = Trait.UNAVAILABLE
-    needs = "a journey with an effect that requires another"
+    needs = "a journey with a data check that requires another"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         for journey in observation.journeys:
             for effect in (effect for effect in journey.whole.effects if effect.requires):
                 if effect.partial is None:
-                    reason = f"Effect {effect.name} could not be compared with {effect.requires[0]}"
+                    reason = f"Data check {effect.name} could not be compared with {effect.requires[0]}"
                     yield NotMeasured(reason, "See the run for the cause.")
                 elif not (wrong := _partial(observation, journey, effect)).number:
                     yield Clear([journey], (effect.name,))

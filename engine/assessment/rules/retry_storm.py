@@ -46,7 +46,7 @@ class RetryStorm(Rule):
         ]
         storms = [storm for storm in storms if storm not in polled]
         if not storms and (polled or _is_loop_of_polls(observation, calls)):
-            return NotMeasured("Retries: they can't be told from the polls of a journey")
+            return NotMeasured("Retries: they can't be distinguished from the polls of a journey")
         if storms:
             first = storms[0]
             instead = f" instead of {first.usual:,g}" if first.usual else ""

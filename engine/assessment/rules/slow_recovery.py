@@ -50,7 +50,7 @@ class SlowRecovery(Rule):
         caller, name = observation.caller(late[0]), observation.dependency
         if observation.on_nodes and paths.service(observation.plan, name).port_only:
             why = f"Recovery: {name} may have opened its port before it could answer"
-            return NotMeasured(why, f"Replace port_only of {name} by a health page or a login.")
+            return NotMeasured(why, f"Replace port_only of {name} with a health page or a login.")
         return Found(
             caller,
             f"{text.capitalize(named(late))} still failed for {text.seconds(delays[late[0].name])} {observation.afterwards}",

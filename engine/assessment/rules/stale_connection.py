@@ -82,7 +82,7 @@ def _after_own_reset(observation: Observation, history: History) -> NotMeasured 
     requests = text.count(load.failed_after_reset, "request")
     return NotMeasured(
         f"Stale connections are likely: {requests} failed after chaosboard reset the connections to {call[1]}",
-        f"Confirm that with the question {CONFIRMING}.",
+        f"To confirm this, assess again with `--only {CONFIRMING}`.",
         place=(*call, CONFIRMING),
     )
 

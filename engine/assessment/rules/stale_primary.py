@@ -58,7 +58,7 @@ def _after_refusal(observation: Observation) -> Iterator[Outcome]:
     if not observation.cut_after or not failing:
         if kept:
             reason = f"Read-only connections: {caller} kept some, but the journeys worked with them"
-            yield NotMeasured(reason, f"Add a journey that needs its writes to {store.name}.")
+            yield NotMeasured(reason, f"Add a journey that fails if it can't write to {store.name}.")
         else:
             yield Clear()
     elif observation.duration < SLOW:

@@ -38,7 +38,7 @@ class StartOrder(Rule):
     category = RECOVERY
     explains = ("crash", "no-reconnect", "slow-recovery", "hard-dependency", "retry-storm")
     provoked_by = Trait.STARTS_CALLER
-    needs = "a caller that can be restarted while its dependency is away"
+    needs = "a caller that can be restarted while its dependency is down"
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if not observation.has(Trait.STARTS_CALLER) or not (rows := observation.restarts):
@@ -61,7 +61,9 @@ class StartOrder(Rule):
             j.effects for j in observation.plan.journeys
         ):
             yield Clear()
-            yield NotMeasured(f"Start: no journey checks whether {name} works", "Add an effect to a journey.")
+            yield NotMeasured(
+                f"Start: no journey checks whether {name} works", "Add a data check to a journey."
+            )
         else:
             yield Clear()
             yield from effect_rules.counted(observation, LOST, blamed_elsewhere=True)
@@ -71,19 +73,18 @@ def _stayed_down(observation: Observation, row: Json, history: History) -> Outco
     name, dependency, manager = observation.step.service, observation.dependency, row["manager"]
     if not row.get("has_parent", True) and _was_supervised(name, history):
         return NotMeasured(
-            f"Start: {name} no longer runs under its supervisor", "Restart it there, and assess again."
+            f"Start: {name} no longer runs under its supervisor",
+            "Restart it under its supervisor, and assess again.",
         )
     exits = [end for end in observation.crashes(name) if not end.get("worker")]
     how = exits[-1].get("how", "exited") if exits else "exited"
     then = f"{manager} gave up" if manager else "nothing started it again"
     return Found(
         name,
-        f"{name} stayed down after {dependency} was back: it {how} at its start, and {then}",
+        f"{name} stayed down after {dependency} was back: it {how} at startup, and {then}",
         worst_first([journey for journey in observation.journeys if journey.under.impact == FAILED]),
         share=1.0,
-        fix=f"Make {name} retry {dependency} at its start, or {LIMITS[manager]}."
-        if manager in LIMITS
-        else "",
+        fix=f"Make {name} retry {dependency} at startup, or {LIMITS[manager]}." if manager in LIMITS else "",
         is_certain=True,
     )
 

@@ -13,7 +13,7 @@ from engine.judge.journey_result import FAILED, LOST
 from engine.target import WORKER
 
 OF_JOBS = (
-    "At the stop signal, make {} take no new jobs, and finish or return those that it has before it exits."
+    "At the stop signal, make {} take no new jobs, and finish or requeue its current jobs before it exits."
 )
 OF_KILLED = "Make {} handle the stop signal within its grace time. As PID 1 it needs a handler, and a start script must use exec."
 OF_ERRORS = (
@@ -96,7 +96,7 @@ def _failed_in_rollout(observation: Observation, rows: list[Json]) -> Found | No
 def _unmeasured(name: str, rows: list[Json]) -> NotMeasured:
     if "lingered" in rows[-1]:
         return NotMeasured(
-            f"Shutdown: the pods of {name} exited at once, and no request met that moment",
+            f"Shutdown: the pods of {name} exited at once, and no request arrived at that moment",
             "Raise the rates of the journeys, or add a preStop hook.",
         )
     if any("finished" in row for row in rows):

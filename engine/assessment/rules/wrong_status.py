@@ -23,8 +23,8 @@ class WrongStatus(Rule):
     title = "Wrong status"
     harm = 50
     fix = (
-        "Make {service} tell an error of {dependency} from an empty result. Answer the error with status 503, "
-        "and keep the session."
+        "Make {service} distinguish an error of {dependency} from an empty result. "
+        "On an error, return status 503 and keep the user logged in."
     )
     category = OUTAGE
     provoked_by = Trait.UNAVAILABLE
@@ -41,7 +41,9 @@ class WrongStatus(Rule):
             if journey.whole.usually_blamed:
                 reason = f"Wrong status: journey {journey.name} is refused or logged out without a fault too"
                 yield NotMeasured(
-                    reason, "Let its logins last longer.", place=(journey.service, journey.service, "")
+                    reason,
+                    "Increase the session lifetime for the journey's user.",
+                    place=(journey.service, journey.service, ""),
                 )
             elif blamed >= MIN_BLAMED:
                 requests = f"{min(blamed, under.passes):,} of {text.count(under.passes, 'request')} of journey {journey.name}"

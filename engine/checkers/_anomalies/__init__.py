@@ -17,7 +17,7 @@ NAMES = {
     "not sequentially consistent": Anomaly(
         "Not sequentially consistent", "No single order of operations explains what all clients saw."
     ),
-    "lost": Anomaly("Lost write", "The write was acknowledged, then missing."),
+    "lost": Anomaly("Lost write", "The write was acknowledged, but was missing later."),
     "unexpected": Anomaly("Unexpected value", "A read returned a value that was never written successfully."),
     "duplicated": Anomaly("Duplicate value", "A value written once came back more than once."),
     "stale": Anomaly("Stale read", "A read missed a write that was already acknowledged."),
@@ -34,8 +34,10 @@ NAMES = {
     "writes follow reads": Anomaly(
         "Writes-follow-reads violation", "A write was visible before the write it was based on."
     ),
-    "out of bounds": Anomaly("Impossible count", "A counter had a total that its additions can't explain."),
-    "fallen": Anomaly("Decreased counter", "Clients only added, but a later read was lower."),
+    "out of bounds": Anomaly(
+        "Impossible count", "A counter's total did not match the increments that clients made."
+    ),
+    "fallen": Anomaly("Decreased counter", "Clients only incremented the counter, but its value went down."),
     "wrong total": Anomaly(
         "Wrong total balance", "The total of all accounts changed, although money was only moved."
     ),
@@ -53,11 +55,14 @@ NAMES = {
     ),
     "G0": Anomaly("Dirty write (G0)", "Writes of two transactions are interleaved."),
     "G1a": Anomaly("Aborted read (G1a)", "A transaction read a write that was rolled back."),
-    "G1b": Anomaly("Intermediate read (G1b)", "A transaction read an unfinished write of another one."),
-    "G1c": Anomaly(
-        "Circular information flow (G1c)", "Transactions saw each other's writes, so none came first."
+    "G1b": Anomaly(
+        "Intermediate read (G1b)", "A transaction read an unfinished write of another transaction."
     ),
-    "G-single": Anomaly("Read skew (G-single)", "A transaction missed a write of one that came before it."),
+    "G1c": Anomaly(
+        "Circular information flow (G1c)",
+        "Transactions saw each other's writes, so they can't be put in any order.",
+    ),
+    "G-single": Anomaly("Read skew (G-single)", "A transaction missed a write of an earlier transaction."),
     "G-nonadjacent": Anomaly(
         "Inconsistent snapshots (G-nonadjacent)", "Transactions saw the same writes in different orders."
     ),
@@ -82,7 +87,10 @@ def anomaly(kind: str) -> Anomaly:
         return NAMES[kind]
     base = NAMES.get(kind.removesuffix(TIMED))
     if base and kind.endswith(TIMED):
-        return Anomaly(f"{base.title} (real time)", f"{base.means} Only the times of the operations show it.")
+        return Anomaly(
+            f"{base.title} (real time)",
+            f"{base.means} This is an anomaly only if the real-time order of operations counts.",
+        )
     return Anomaly(kind[:1].upper() + kind[1:], "")
 
 

@@ -15,7 +15,7 @@ from engine.wire.http_body import MAX_BODY
 
 Metadata = Sequence[tuple[str, str]]  # binary values are in Base64
 PREFIX = struct.Struct(">?I")  # of each message: whether it is compressed, and its length
-TOO_LARGE = f"the answer has more than {MAX_BODY >> 20} MiB"
+TOO_LARGE = f"the response has more than {MAX_BODY >> 20} MiB"
 GZIP_OR_DEFLATE = zlib.MAX_WBITS | 32
 
 

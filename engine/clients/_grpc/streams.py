@@ -125,7 +125,7 @@ class Streams(asyncio.Protocol):
                 self._send_body(number, stream)
         except (H2Error, HyperframeError):
             self._end_handshake(NO_GRPC)
-            self.close("the answer is not valid HTTP/2")
+            self.close("the response is not valid HTTP/2")
         self._flush()
 
     def _end_handshake(self, why_failed: str = "") -> None:

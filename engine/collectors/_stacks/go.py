@@ -15,7 +15,9 @@ _FRAME = re.compile(r"^(\S+)\([^()]*\)\n\t(.+:\d+)", re.MULTILINE)
 def threads(pid: int, node: Node) -> list[Thread]:
     dump = _fetch(*node.own_endpoint) if node.kind == "http" and _has_pprof(pid) else ""
     if not dump.startswith("goroutine "):
-        raise Refused("Go shows them only through pprof.", "Serve net/http/pprof on the service's HTTP port.")
+        raise Refused(
+            "Go exposes its stacks only through pprof.", "Serve net/http/pprof on the service's HTTP port."
+        )
     return [  # without the arguments, which are the program's data
         Thread(block.split()[1], tuple(f"{name}(...)\n\t{place}" for name, place in _FRAME.findall(block)))
         for block in dump.split("\n\n")

@@ -67,7 +67,7 @@ class Hang:
             return f"calls that wait in an event loop are on no thread's stack. {UNDER_EXEC if is_asyncio else LOG_ERRORS}"
         if self.waiting() and not self._comparisons():
             return "it could not be read after the rollback, for comparison. Run the test again."
-        return f"no thread was seen to wait in its own code only under the fault. {LOG_ERRORS}"
+        return f"no thread was seen waiting in the service's own code because of the fault. {LOG_ERRORS}"
 
     def _comparisons(self) -> list[Sample]:
         return [sample for sample in self.after if sample.stacks and not sample.missing]

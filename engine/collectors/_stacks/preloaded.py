@@ -24,7 +24,7 @@ class _Waiting(NamedTuple):
 
 def ruby(pid: int, preloads: Preloads | None) -> list[Thread]:
     blocks = _answer(
-        pid, preloads, "Ruby shows its threads only to code inside the process.", needs_signal=True
+        pid, preloads, "Ruby's threads can only be inspected from inside the process.", needs_signal=True
     )
     return [Thread(block.ids[0], block.frames, block.task) for block in blocks]
 
@@ -39,7 +39,9 @@ def node(pid: int, preloads: Preloads | None, root: str, own: Sequence[str]) -> 
     """One call leaves many promises pending, in its library and in its callers. Keeps one stack of its innermost line."""
     by_line: dict[tuple[str, int], list[_Waiting]] = {}
     callers: set[tuple[str, int]] = set()
-    for block in _answer(pid, preloads, "Node.js keeps no stack for a call that waits.")[:MAX_STACKS]:
+    for block in _answer(pid, preloads, "Node.js keeps no stack for a pending asynchronous call.")[
+        :MAX_STACKS
+    ]:
         trace = _frames.read_stack("\n".join(block.frames), root, own)
         if trace and trace.frame:
             line, depth = trace.frame[:2], trace.frames.index(trace.frame)

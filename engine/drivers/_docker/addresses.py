@@ -22,7 +22,9 @@ IN_HOME = (
     ".local/share/containers/podman/machine/podman.sock",
 )
 CONNECT_TIMEOUT = 1.0  # seconds
-CONTEXT_HELP = "Docker context. With an address too, it is refused once it points elsewhere."
+CONTEXT_HELP = (
+    "Docker context. If you also set an address, chaosboard checks that the context still points to it."
+)
 UPDATE = (
     "Restore the context, or update the service on its page. In a file, correct `context` and `base_url`."
 )

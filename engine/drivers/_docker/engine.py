@@ -53,7 +53,9 @@ def usual_engine() -> str:
 def refuse_ssh(url: str) -> None:
     """Raises ValueError for an engine behind ssh: it would be reached with chaosboard's own keys."""
     if url.startswith("ssh:"):
-        raise ValueError("base_url: an engine is reached by SSH with the ssh driver, and docker as its local")
+        raise ValueError(
+            "base_url: to reach an engine over SSH, use the ssh driver and set its `local` to docker"
+        )
 
 
 @contextmanager
@@ -303,11 +305,14 @@ def runs(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
     name = captured["name"]
     if attrs is None or (attrs["Id"] != captured["id"] and not attrs["State"]["Running"]):
         return ReadBack(
-            None, f"container {name} was removed meanwhile, so it cannot be started again; create it anew"
+            None, f"container {name} was removed in the meantime, so it cannot be started again; re-create it"
         )
     state = attrs["State"]
     if attrs["Id"] != captured["id"]:
-        return ReadBack(True, f"container {name} was removed meanwhile; another one of its name runs")
+        return ReadBack(
+            True,
+            f"container {name} was removed in the meantime; another container with the same name is running",
+        )
     if state.get("Restarting"):
         return ReadBack(
             False, f"container {name} has ended, and waits for its restart policy", returning=True
@@ -315,7 +320,7 @@ def runs(captured: Mapping[str, Any], attrs: Attrs | None) -> ReadBack:
     if state.get("Paused"):
         return ReadBack(False, f"container {name} was paused outside chaosboard. Run: docker unpause {name}")
     if not state["Running"]:
-        return ReadBack(False, f"container {name} does not run, it is {state['Status']}")
+        return ReadBack(False, f"container {name} is not running: it is {state['Status']}")
     again = attrs["RestartCount"] - captured["restarts"]
     policy = f"; its restart policy started it {count(again, 'time')} meanwhile" if again > 0 else ""
     untouched = state["StartedAt"] == captured["started_at"]

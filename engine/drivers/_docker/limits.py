@@ -54,7 +54,7 @@ def lower(old: Limits, cpu: float | None, memory: int | None) -> Limits:
     """What to tell an engine elsewhere. Raises Refused where it could not take the limit back."""
     if (cpu is not None and processors(old) is None) or (memory is not None and old["Memory"] <= 0):
         raise Refused(
-            "Docker can't remove a limit again, and this container has none.",
+            "This container has no limit, and Docker can't remove one once it is set.",
             container_flags.remedy((container_flags.GROUP_FILES,))
             or "Run as root on its host, or use the ssh driver with `local: {docker: …}`.",
         )

@@ -35,7 +35,9 @@ def _why_not_isolate(api: Any, attrs: Mapping[str, Any]) -> str:
     host = attrs["HostConfig"]
     mode = str(host["NetworkMode"])
     if mode in ("host", "none") or mode.startswith("container:"):
-        return f"has no network of its own (its mode is {mode.partition(':')[0]}), so it cannot be taken off one."
+        return (
+            f"has no network of its own (its mode is {mode.partition(':')[0]}), so it cannot be disconnected."
+        )
     if swarm.task_of(attrs):
         return "is a Swarm task, and only Swarm can connect it to its networks. Use partition."
     if not attrs["NetworkSettings"]["Networks"]:
@@ -44,7 +46,9 @@ def _why_not_isolate(api: Any, attrs: Mapping[str, Any]) -> str:
         binding for bindings in (host.get("PortBindings") or {}).values() for binding in bindings or []
     ]
     if host.get("PublishAllPorts") or any(binding.get("HostPort") in ("", "0") for binding in published):
-        return "is published on a port that its engine chooses: it would be another one after. Publish it on a fixed port."
+        return (
+            "is published on a random port, which would change after the fault. Publish it on a fixed port."
+        )
     guests = [
         guest["Names"][0].lstrip("/")
         for guest in containers.listed(api)

@@ -25,7 +25,7 @@ class Containers(Selector):
     """Docker containers by compose project or labels."""
 
     port: int | None = param(
-        None, help="Port in the containers, for example 6379. Empty for a worker.", least=1, most=65535
+        None, help="Port in the containers, for example 6379. Leave empty for a worker.", least=1, most=65535
     )
     project: str = param("", help="For example shop.")
     service: list[str] = param(

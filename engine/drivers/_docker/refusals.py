@@ -19,9 +19,9 @@ def why_not_inject(attrs: Attrs, url: str) -> str:
     if state.get("Restarting"):
         return f"Container {name} is in a restart loop. Fix it first."
     if state.get("Paused"):
-        return f"Container {name} is paused already: that is not to be overwritten. Let it go on first: docker unpause {name}"
+        return f"Container {name} is already paused. Unpause it first: docker unpause {name}"
     if not state.get("Running"):
-        return f"Container {name} does not run, it is {state.get('Status', 'down')}. Start it first: docker start {name}"
+        return f"Container {name} is not running: it is {state.get('Status', 'down')}. Start it first: docker start {name}"
     return ""
 
 
@@ -32,7 +32,7 @@ def why_not_restart(attrs: Attrs) -> str:
     if not attrs["HostConfig"].get("AutoRemove"):
         return ""
     return (
-        f"Container {name_of(attrs)} is removed as soon as it ends (--rm): nothing could start it again. "
+        f"Container {name_of(attrs)} is removed as soon as it ends (--rm), so it could not be restarted. "
         "Run it without --rm."
     )
 

@@ -42,7 +42,7 @@ def capture(node: Node, packets: Captured) -> list[Json]:
         raise Refused(
             f"Can't cut {node.name} off from the {kinds.of(node.kind).coordinator} "
             f"at {join(sorted(set(spared)))}: clients or nodes use the same address.",
-            "Give them addresses of their own, or set `coordinator: keep`.",
+            "Use separate addresses, or set `coordinator: keep`.",
         )
     return blocked
 

@@ -96,7 +96,7 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
         is_slow = isinstance(getattr(error, "reason", error), ReadTimeoutError)
         return (_TimedOut if is_slow else Unreachable)(
             f"The Kubernetes API{_backend_errors.at(host)} did not answer: {_backend_errors.quoted(reason, host)}.",
-            "Is it up and reachable?",
+            "Check that it is up and reachable.",
         )
     if not isinstance(error, ApiException):
         raise error
@@ -114,12 +114,14 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
             f"The credentials may not {verb} {thing}"
             + (f" in namespace {place.namespace}: " if place.namespace else ": ")
             + f"{said}.",
-            "Grant it by a Role or ClusterRole.",
+            "Grant it with a Role or ClusterRole.",
         )
     if code == 429:
         causes = (answer.get("details") or {}).get("causes") or []
         reasons = {str(cause.get("reason")): str(cause.get("message")) for cause in causes}
-        return TooMany(f"Kubernetes says not now to {place}: {said}.", "Try it later.", reasons)
+        return TooMany(
+            f"Kubernetes temporarily refused the request for {place}: {said}.", "Try it later.", reasons
+        )
     if code >= 500:
         return Unreachable(
             f"The Kubernetes API{_backend_errors.at(host)} failed ({code}) on {place}: {said}.",

@@ -134,7 +134,7 @@ class Api:
         for _ in range(MAX_CONFLICTS):
             with contextlib.suppress(Gone):  # the list expired while its pages were read: read it once more
                 return self._pages(place, query)
-        raise Unreachable(f"The list of {place} grew too old again and again while it was read.")
+        raise Unreachable(f"Can't list {place}: the list kept expiring while it was being read.")
 
     def _pages(self, place: Place, query: dict[str, object]) -> tuple[list[Object], str]:
         objects: list[Object] = []
@@ -164,7 +164,7 @@ class Api:
             patch = {**patch, "metadata": {**patch.get("metadata", {}), "resourceVersion": version}}
             with contextlib.suppress(Conflict, NotThere):
                 return self.call("PATCH", place, sub=sub, body=patch)
-        raise Unreachable(f"{place} changed again and again while it was to be patched.", "Try it again.")
+        raise Unreachable(f"Can't patch {place}: it kept changing during the update.", "Try it again.")
 
     def delete(self, place: Place, uid: str, grace: int | None = None) -> None:
         """Deletes the object with this uid; a new one of the same name stays. Idempotent."""
@@ -259,7 +259,7 @@ def why_not_allowed(api: Api, wanted: Iterable[tuple[str, str, str]]) -> str:
     if not missing:
         return ""
     words = join([f"{verb} {what}{_where(what, namespace)}" for verb, what, namespace in missing])
-    return f"the credentials may not {words}; grant it by a Role or ClusterRole"
+    return f"the credentials may not {words}; grant it with a Role or ClusterRole"
 
 
 def _where(what: str, namespace: str) -> str:

@@ -70,7 +70,7 @@ def apply(api: Api, captured: Captured, mark: str, until: float) -> None:
     """Creates the resource and waits until Chaos Mesh has injected it; raises EngineError where that fails."""
     left = until - time.time()
     if left < 1:
-        raise Refused("Less than a second is left of the fault, which Chaos Mesh cannot measure.")
+        raise Refused("The fault has less than a second left, which is too short for Chaos Mesh.")
     given = captured["metadata"]
     body = {
         "apiVersion": "chaos-mesh.org/v1alpha1",
@@ -88,7 +88,9 @@ def apply(api: Api, captured: Captured, mark: str, until: float) -> None:
     except Conflict:
         present = api.get(_place(captured, mark))
         if present and not _ours(present, mark):
-            raise Refused(f"A {captured['kind']} of this name is there, and is not ours.") from None
+            raise Refused(
+                f"A {captured['kind']} with this name already exists, and chaosboard did not create it."
+            ) from None
     if not api.wait(_place(captured, mark), lambda now: any(map(_injected, now)), min(INJECT_TIMEOUT, left)):
         why = _last_failure(api.get(_place(captured, mark)) or {})
         raise EngineError(f"Chaos Mesh did not inject the {captured['kind']} in time{why}.")

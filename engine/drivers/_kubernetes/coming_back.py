@@ -40,8 +40,8 @@ def capture(api: Api, pod: Object) -> Captured:
         }
     if other := pods.controller(pod):
         raise Refused(
-            f"The pod {meta['name']} belongs to {other['kind']} {other['name']}, of which chaosboard "
-            "does not know how it comes back."
+            f"The pod {meta['name']} belongs to {other['kind']} {other['name']}, and chaosboard does "
+            "not know how to restore such a pod."
         )
     return captured | {"manifest": manifest(pod)}
 
@@ -62,7 +62,10 @@ def manifest(pod: Object) -> Object:
 def refuse_signal(signal: str) -> None:
     """Raises Refused for a signal that the deletion of a pod can't stand for."""
     if signal not in ("KILL", "TERM"):
-        raise Refused(f"Kubernetes ends a pod by KILL or TERM, not by {signal}.", "Use agents or an image.")
+        raise Refused(
+            f"Kubernetes can end a pod only with KILL or TERM, not with {signal}.",
+            "Install chaosboard's agents in the cluster, or set the driver's `image`.",
+        )
 
 
 def end(api: Api, captured: Captured, signal: str) -> None:
@@ -81,7 +84,7 @@ def stop(api: Api, captured: Captured, grace: float) -> None:
     if not _away(api, captured, grace + DELETE_TIMEOUT):
         api.delete(_at(captured), captured["uid"], 0)
         if not _away(api, captured, DELETE_TIMEOUT):
-            raise EngineError(f"The pod {captured['pod']} did not go, though it was deleted by force.")
+            raise EngineError(f"The pod {captured['pod']} still exists after a forced deletion.")
 
 
 def _at(captured: Captured) -> Place:
@@ -104,7 +107,7 @@ def start(api: Api, captured: Captured) -> None:
         api.delete(_at(captured), captured["uid"], 0)  # we deleted it, and its grace period is over
         if not _away(api, captured, DELETE_TIMEOUT):
             raise EngineError(
-                f"The pod {captured['pod']} is still ending, so it cannot be created again yet."
+                f"The pod {captured['pod']} is still terminating, so it cannot be created again yet."
             )
         now = None
     if now is None:

@@ -15,7 +15,9 @@ from engine.errors import Unreachable
 IN_CLUSTER = "KUBERNETES_SERVICE_HOST"  # in the environment of each pod
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 SERVER_HELP = "Address of the API server. Any other cluster is refused."
-FINGERPRINT_HELP = "Start of the SHA-256 of the cluster's CA certificate. Any other CA is refused."
+FINGERPRINT_HELP = (
+    "First digits of the SHA-256 fingerprint of the cluster's CA certificate. Any other CA is refused."
+)
 UPDATE = "Restore the context, or update the service on its page. In a file, correct `context`, `server` and `ca_fingerprint`."
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-")
 _MALFORMED = (AttributeError, LookupError, TypeError, ValueError)

@@ -16,7 +16,8 @@ def prepare(inside: RemoteDriver, captured: Captured) -> None:
     """Makes sure that the container can be reached. Raises Refused or Unreachable."""
     if why := inside.why_not_inject(_node(captured)):
         raise Refused(
-            f"Can't signal pod {captured['pod']}: {why.rstrip('.')}.", "The fault stop deletes it instead."
+            f"Can't signal pod {captured['pod']}: {why.rstrip('.')}.",
+            "Use the fault `stop` to delete the pod instead.",
         )
     inside.connect()
 

@@ -81,12 +81,12 @@ def _unmarked(pod: Object, mark: str) -> Object | None:
 def unexecuted(api: Api, captured: Captured, mark: str) -> ReadBack:
     now = api.get(Place("pods", captured["namespace"], captured["pod"]))
     if now is None or now["metadata"]["uid"] != captured["uid"]:
-        return ReadBack(True, f"the pod {captured['pod']} was replaced, and with it what was done in it")
+        return ReadBack(True, f"the pod {captured['pod']} was replaced, which also removed the fault")
     if marks.of(now) == mark:
         return ReadBack(
-            False, f"the pod {captured['pod']} carries our mark: its undo command has not ended well"
+            False, f"the pod {captured['pod']} still has chaosboard's label: its undo command did not succeed"
         )
-    return ReadBack(True, f"the pod {captured['pod']} carries no mark of ours")
+    return ReadBack(True, f"the pod {captured['pod']} has no chaosboard label")
 
 
 def matching(api: Api, captured: Captured, container: str, text: str) -> list[int] | None:
@@ -106,7 +106,7 @@ def shell(api: Api, captured: Captured, container: str, script: str, *arguments:
         return run(api, within, ["sh", "-c", script, "chaosboard-shell", *arguments], SHELL_TIMEOUT)
     except NotStarted:
         raise Refused(
-            f"Pod {captured['pod']} has no shell to find its processes.", "Use the fault kill."
+            f"Pod {captured['pod']} has no shell to find its processes.", "Use the fault `kill` instead."
         ) from None
 
 
@@ -120,7 +120,7 @@ def run(api: Api, captured: Captured, command: Sequence[str], seconds: float) ->
     try:
         session.run_forever(timeout=seconds)
         if session.is_open():
-            raise EngineError(f"{with_pod} did not end within {seconds:g} s; it may still run there.")
+            raise EngineError(f"{with_pod} did not end within {seconds:g} s; it may still be running there.")
         status = _status(session, with_pod)
         said = str(session.read_all()).strip()
     except (OSError, WebSocketException) as error:
@@ -150,7 +150,7 @@ def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin:
         if error.status_code == 403:
             raise Refused(
                 f"The credentials may not get and create pods/exec in namespace {captured['namespace']}.",
-                "Grant it by a Role or ClusterRole.",
+                "Grant it with a Role or ClusterRole.",
             ) from None
         raise Unreachable(f"No command could be run in the pod {captured['pod']}: {error}.") from None
     except (OSError, websocket.WebSocketException) as error:

@@ -24,21 +24,24 @@ class Pods(Selector):
     """Kubernetes pods by workload or labels."""
 
     port: int | None = param(
-        None, help="Port in the pods, for example 8080. Empty for a worker.", least=1, most=65535
+        None, help="Port in the pods, for example 8080. Leave empty for a worker.", least=1, most=65535
     )
     workload: str = param("", help="For example deployment/web or statefulset/db.")
-    labels: dict[str, str] = param({}, help="For example {app: web}. In place of a workload.")
+    labels: dict[str, str] = param({}, help="For example {app: web}. Use labels or a workload, not both.")
     namespace: str = param("default", help="For example shop.")
     agents: bool = param(False, help="Use the agents on the Kubernetes nodes for faults inside the pods.")
     image: str = param(
-        "", privilege="program", help="Image of chaosboard, for faults inside the pods without agents."
+        "",
+        privilege="program",
+        help="The chaosboard image that injects faults inside the pods if there are no agents.",
     )
     context: str = param("", help="Default: the current context of the kubeconfig file.")
     kubeconfig: str = param(  # such a file may name programs that are run for a login
-        "", privilege="program", help="Default: the cluster of chaosboard, else ~/.kube/config."
+        "", privilege="program", help="Default: the cluster that chaosboard runs in, or else ~/.kube/config."
     )
     container: str = param(
-        "", help="Container that faults hit. Default: the one with the port, not a sidecar."
+        "",
+        help="The container to inject faults into. Default: the container with the port, ignoring sidecars.",
     )
     server: str = param("", help=contexts.SERVER_HELP)
     ca_fingerprint: str = param("", help=contexts.FINGERPRINT_HELP)

@@ -29,9 +29,9 @@ def capture(api: Api, pod: Object) -> Captured:
     ]
     if allowing:
         raise Refused(
-            f"The network policy {join(allowing)} allows traffic of the pod {meta['name']}, and policies add up: "
-            "one that denies would take nothing away.",
-            "Isolate it by a Chaos Mesh NetworkChaos instead.",
+            f"The network policy {join(allowing)} allows traffic of the pod {meta['name']}. "
+            "Policies are additive, so a deny policy would block nothing.",
+            "Isolate the pod with a Chaos Mesh NetworkChaos instead.",
         )
     return {"namespace": meta["namespace"], "pod": meta["name"], "uid": meta["uid"]}
 
@@ -47,7 +47,10 @@ def isolate(api: Api, captured: Captured, mark: str) -> None:
     except Conflict:
         if not _policies(api, captured, mark):
             name = _name(mark)
-            raise Refused(f"A network policy {name} is there, and is not ours.", "Remove it first.") from None
+            raise Refused(
+                f"The network policy {name} already exists, and chaosboard did not create it.",
+                "Remove it first.",
+            ) from None
 
     def edit(pod: Object) -> Object | None:
         same = pod["metadata"]["uid"] == captured["uid"]
@@ -101,7 +104,7 @@ def rejoined(api: Api, captured: Captured, mark: str) -> ReadBack:
     left += [f"the label on the pod {item['metadata']['name']}" for item in labelled]
     if left:
         return ReadBack(False, f"still there: {join(left)}", replaced=not labelled)
-    return ReadBack(True, f"no network policy and no label of ours is on the pod {captured['pod']}")
+    return ReadBack(True, f"chaosboard's network policy and label are gone from the pod {captured['pod']}")
 
 
 def _policies(api: Api, captured: Captured, mark: str) -> list[Object]:

@@ -48,7 +48,7 @@ def evict(api: Api, pod: Captured) -> None:
         if (why := error.reasons.get("DisruptionBudget")) is None:
             raise
         raise Refused(
-            f"Its PodDisruptionBudget does not allow to evict the pod {pod['pod']} now: {why.rstrip('.')}.",
+            f"A PodDisruptionBudget does not allow evicting the pod {pod['pod']} now: {why.rstrip('.')}.",
             "Wait until more of its pods are ready, or use kill.",
         ) from None
 
@@ -58,7 +58,7 @@ def capture(api: Api, pod: Object, drain: bool) -> Captured:
     name = pod["spec"].get("nodeName", "")
     host = api.get(Place("nodes", "", name)) if name else None
     if host is None:
-        raise Unreachable(f"The pod {pod['metadata']['name']} runs on no node that the cluster knows.")
+        raise Unreachable(f"The pod {pod['metadata']['name']} is not running on any known Kubernetes node.")
     marks.refuse_other({"kind": "Node", **host})
     captured: Captured = {
         "host": name,
@@ -81,7 +81,10 @@ def _to_evict(api: Api, host: str) -> list[Captured]:
         f"{p['metadata']['namespace']}/{p['metadata']['name']}" for p in leaving if not pods.controller(p)
     ]
     if bare:
-        raise Refused(f"No workload would bring back {join(bare)} of {host}.", "Do not drain it.")
+        raise Refused(
+            f"Draining {host} would permanently delete {join(bare)}, which no workload would re-create.",
+            "Cordon the node without draining it.",
+        )
     return [_leaving(api, pod) for pod in leaving]
 
 
@@ -118,7 +121,7 @@ def cordon(api: Api, captured: Captured, mark: str, until: float) -> None:
 
     now = api.change(Place("nodes", "", captured["host"]), edit)
     if now is None or marks.of(now) != mark:
-        raise Unreachable(f"The node {captured['host']} is gone, so it was not closed.")
+        raise Unreachable(f"The node {captured['host']} is gone, so it was not cordoned.")
     end = min(monotonic(until), time.monotonic() + DRAIN_TIMEOUT)
     for pod in captured["pods"]:
         _evict_until(api, pod, end)
@@ -170,7 +173,7 @@ def uncordoned(api: Api, captured: Captured, mark: str) -> ReadBack:
     closed = bool(host["spec"].get("unschedulable"))
     text = f"the node {captured['host']} is {'closed to new pods' if closed else 'open to new pods'}"
     if marks.of(host) == mark:
-        return ReadBack(False, f"{text} and carries our mark")
+        return ReadBack(False, f"{text} and still has chaosboard's label")
     if closed and not captured["unschedulable"]:
         text += ", outside chaosboard"
     return _refilled(api, captured, text)

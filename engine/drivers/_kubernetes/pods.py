@@ -43,7 +43,7 @@ def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index
     if index >= len(candidates):
         raise NoPod(
             f"{whose} has {len(candidates)} pods in namespace {namespace}, so there is no number {index}.",
-            "They are counted from 0.",
+            "Pods are numbered from 0.",
         )
     return candidates[index]
 
@@ -52,7 +52,7 @@ def why_not_workload(workload: str) -> str:
     """Why `workload` names none; "" where it may."""
     kind, _, name = workload.partition("/")
     right = kind in PLURALS and name
-    return "" if right else f"{workload!r} is no workload; write deployment/web or statefulset/db"
+    return "" if right else f"{workload!r} is not a workload; write deployment/web or statefulset/db"
 
 
 def of_named(api: Api, namespace: str, workload: str) -> tuple[Object, list[Object]]:
@@ -177,7 +177,7 @@ def _own_namespace() -> str:
 
 
 def why_not_namespace(namespace: str) -> str:
-    keeps = f"The namespace {namespace} keeps the cluster alive."
+    keeps = f"The namespace {namespace} is essential to the cluster."
     return keeps if namespace in PROTECTED else ""
 
 
@@ -187,7 +187,7 @@ def why_not_inject(pod: Object) -> str:
     if why := why_not_namespace(pod["metadata"]["namespace"]) or why_not_foreign([pod]):
         return why
     if pod["metadata"].get("deletionTimestamp"):
-        return f"The pod {name} is being deleted already."
+        return f"The pod {name} is already being deleted."
     if not ready(pod):
         return f"The pod {name} is not ready: {why_not_ready(pod)}."
     return ""

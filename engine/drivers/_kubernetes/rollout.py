@@ -33,7 +33,8 @@ def capture(api: Api, pod: Object, container: str) -> Captured:
         raise Refused(why)
     if why := why_not_allowed(api, [("patch", at.resource, at.namespace)]):
         raise Refused(
-            f"Can't roll out {at.name}: {why.partition(';')[0]}.", "Bind the role chaosboard-scale."
+            f"Can't roll out {at.name}: {why.partition(';')[0]}.",
+            "Bind the role chaosboard-scale to chaosboard's account.",
         )
     _refuse_strategy(owner)
     marks.refuse_other({"kind": at.resource[:-1], **owner})

@@ -73,7 +73,7 @@ def scale(api: Api, captured: Captured, mark: str, replicas: int, until: float) 
 
     now = api.change(at, edit)
     if now is None or marks.of(now) != mark:
-        raise Unreachable(f"{at} is gone or was made anew, so it was not scaled.")
+        raise Unreachable(f"{at} was deleted or re-created, so it was not scaled.")
     api.call("PATCH", at, sub="scale", body={"spec": {"replicas": replicas}})
 
 
@@ -127,7 +127,7 @@ def unscaled(api: Api, captured: Captured, mark: str) -> ReadBack:
     wanted = owner["spec"].get("replicas", 1)
     text = f"{kind} {at.name} wants {wanted} replicas and has {ready} ready"
     if marks.of(owner) == mark:
-        return ReadBack(False, f"{text}; it still carries our mark")
+        return ReadBack(False, f"{text}; it still has chaosboard's label")
     if owner["metadata"]["uid"] != captured["uid"]:
         return ReadBack(True, text)
     if wanted != captured["replicas"]:

@@ -112,10 +112,14 @@ def _refuse_unseen_lookups(node: Node, pid: int, to: Destination) -> None:
     names = [host for host in hosts if not packed(host) and host != "localhost"]
     if not names and not isinstance(control(node), Contained):
         raise Refused(
-            f"Can't move {to.name}: it has no host name.", f"Enter the name that {node.name} calls."
+            f"Can't move {to.name}: it has no host name.",
+            f"Enter the host name that {node.name} uses for it.",
         )
     if why := host_names.why_not_by_dns(pid, names):
-        raise Refused(f"Can't see the lookups of {node.name}: {why}.", "Test it where it asks a name server.")
+        raise Refused(
+            f"Can't see the DNS lookups of {node.name}: {why}.",
+            "Test it in an environment where it queries a DNS server.",
+        )
 
 
 def _call(mark: str, order: proxy.Order) -> proxy.Answer:
@@ -180,7 +184,7 @@ def _resolved(node: Node, pid: int, to: Destination, addresses: list[str]) -> di
             f"it can't resolve {join(names)}" if names else f"{to.name} is on the loopback of another network"
         )
         raise Refused(
-            f"Can't find {to.name} as {node.name} does: {why}.",
+            f"Can't resolve {to.name} the way {node.name} does: {why}.",
             f"Set `to` to the host:port that {node.name} calls.",
         )
     for number, port in reached:
@@ -188,5 +192,5 @@ def _resolved(node: Node, pid: int, to: Destination, addresses: list[str]) -> di
             if not (is_loopback(number) and networks.elsewhere(pid)):
                 reach.check(number, port)
         except reach.Forbidden as error:
-            raise Refused(f"Can't disturb calls to {to.name}: {error.strerror}.") from None
+            raise Refused(f"Can't inject faults into calls to {to.name}: {error.strerror}.") from None
     return found

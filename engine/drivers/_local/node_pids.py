@@ -26,7 +26,7 @@ def pids_of(node: Node) -> list[int]:
     elif isinstance(own, Family):
         pids = [process["pid"] for process in own.family(own.capture(node))]
     if not pids:
-        raise Unreachable(f"No process of {node.name} is seen on this host.", "Start it and try again.")
+        raise Unreachable(f"No process of {node.name} was found on this host.", "Start it and try again.")
     return pids
 
 

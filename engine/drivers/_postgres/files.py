@@ -56,7 +56,7 @@ class Files:
         try:
             os.link(scratch, self.signal)  # atomic, with our mark in it, and never over another file
         except FileExistsError:
-            raise Refused(f"{self.signal} is there already, and not from chaosboard.") from None
+            raise Refused(f"{self.signal} already exists, and chaosboard did not create it.") from None
         finally:
             scratch.unlink(missing_ok=True)
         self._sync()
@@ -108,5 +108,5 @@ def shut_down_at(pg_controldata: str, data: Path) -> str:
     report = dict(line.split(":", 1) for line in done.stdout.splitlines() if ":" in line)
     state = report.get("Database cluster state", "").strip()
     if state != "shut down":
-        raise EngineError(f"The server of {data} did not end in good order: its state is {state!r}.")
+        raise EngineError(f"The server of {data} did not shut down cleanly: its state is {state!r}.")
     return report["Latest checkpoint location"].strip()

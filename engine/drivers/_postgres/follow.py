@@ -29,12 +29,14 @@ def capture(servers: Servers, name: str, me: str) -> Captured:
     _require_rights(servers, name, me)
     primary = servers.sender_of(me)
     if primary is None:
-        raise Refused(f"{name} does not stream from a primary over TCP.", "Is its primary running?")
+        raise Refused(
+            f"{name} does not stream from a primary over TCP.", "Check that its primary is running."
+        )
     version, directory, own_slot = servers.show(
         me, "server_version_num", "data_directory", "primary_slot_name"
     )
     if int(version) < MIN_VERSION:
-        raise Refused(f"{name} would take a restart for it: PostgreSQL does it without since version 13.")
+        raise Refused(f"Detaching {name} without a restart needs PostgreSQL 13 or newer.")
     servers.ask(primary, "SELECT 1")  # the primary must answer: it keeps its log for the standby
     slot = "" if own_slot else f"chaosboard_{uuid.uuid4().hex}"
     return {
@@ -58,7 +60,7 @@ def _require_rights(servers: Servers, name: str, me: str) -> None:
     if is_superuser != "on" and not (int(version) >= 150_000 and servers.ask(me, granted)[0][0]):
         raise LacksRight(
             f"Can't detach {name}: the login may not ALTER SYSTEM.",
-            "Log in as a superuser, which a managed service does not offer.",
+            "Log in as a superuser. Managed services usually don't allow that.",
         )
 
 
@@ -70,7 +72,7 @@ def detach(captured: Captured) -> str:
     servers.ask(me, "SELECT pg_reload_conf()")
     if not wait_until(lambda: servers.source_of(me) is None, DETACH_TIMEOUT, POLL_INTERVAL):
         raise EngineError(f"{me} still follows {captured['primary']} after {DETACH_TIMEOUT:.0f} s.")
-    return "it restores its log from the archive still" if servers.show(me, "restore_command")[0] else ""
+    return "it is still restoring its WAL from the archive" if servers.show(me, "restore_command")[0] else ""
 
 
 def attach(captured: Captured) -> None:
@@ -84,7 +86,7 @@ def attach(captured: Captured) -> None:
     if not wait_until(
         lambda: not servers.is_standby(me) or servers.source_of(me) is not None, ATTACH_TIMEOUT, POLL_INTERVAL
     ):
-        raise EngineError(f"{me} does not follow {captured['primary']} yet.", "It is tried again.")
+        raise EngineError(f"{me} does not follow {captured['primary']} yet.", "chaosboard will try again.")
     _let_go(captured)
 
 

@@ -113,14 +113,14 @@ def capture(node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
         raise Refused("Patroni is paused.", "Run `patronictl resume`.")
     members = api.members()
     if not (leader := _leader(members)):
-        raise Refused("Patroni knows no leader.", "Wait until it has elected one.")
+        raise Refused("Patroni reports no leader.", "Wait until it has elected one.")
     replicas = [name for name, member in members.items() if name != leader and _may_lead(member)]
     synchronous = [name for name in replicas if members[name]["role"] == "sync_standby"]
     if not (fit := synchronous or replicas):
         raise Refused(f"{node.name} has no replica that may become the leader.", "See `patronictl list`.")
     candidate = _member_name(servers, peers, members, to) if to else ""
     if to and candidate not in fit:
-        why = f"Patroni can't switch over to {to}: it is no {'synchronous' if synchronous else 'running'} replica."
+        why = f"Patroni can't switch over to {to}: it is not a {'synchronous' if synchronous else 'running'} replica."
         raise Refused(why, f"Choose from: {join(fit)}.")
     if back and synchronous and len(replicas) > len(synchronous):
         why = f"{node.name} may not become the leader again: only a synchronous replica can."
@@ -141,7 +141,7 @@ def _api_of(servers: Servers, node: Node, peers: Sequence[Node]) -> Api:
             errors.append(str(error))
     raise Refused(
         f"Patroni manages {node.name}, but its API was not found: {errors[0]}",
-        "Set manager to its URL in the connection.",
+        "Set `manager` in the service's connection to the URL of Patroni's API.",
     )
 
 

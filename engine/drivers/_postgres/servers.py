@@ -76,7 +76,7 @@ class Servers(Connected):
                 yield connection
         except psycopg.OperationalError as error:
             if (why := diagnosis(why_not_connected(str(error)))).field:
-                raise Unreachable(why.within(f"{address} can't be asked: ", ".")) from None
+                raise Unreachable(why.within(f"{address} can't be queried: ", ".")) from None
             raise Unreachable(f"{address} is not responding: {why}.", "Start it and try again.") from None
         except psycopg.Error as error:
             raise EngineError(f"{address} says: {error.diag.message_primary or error}.") from None
@@ -209,7 +209,7 @@ def let_in(source: str, to: str) -> None:
     except psycopg.Error as error:
         text = str(error).strip().splitlines()[-1]
         raise Refused(
-            f"{to} would not let the old primary follow it: {text}.", "Let it in by pg_hba.conf."
+            f"{to} would not let the old primary follow it: {text}.", "Allow it in pg_hba.conf."
         ) from None
 
 

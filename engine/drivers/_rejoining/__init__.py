@@ -69,7 +69,7 @@ def _refuse_bootstrap(node: Node, peers: Sequence[Node], settings: list[str], pl
     if peers and (found := start_settings.matching(kinds.of(node.kind).bootstrap, settings)):
         raise Refused(
             f"{node.name} would start a second cluster: its {place} has `{found[0]}`.",
-            "Remove that setting, which only the first start needs.",
+            "Remove that setting. It is only needed the first time the cluster starts.",
         )
 
 

@@ -96,7 +96,7 @@ def _refuse_new_group(node: Node, variables: dict[str, str], *, may_change: bool
     if bootstraps and not (may_change and _rows(node, BOOTSTRAP_OPTION)):
         raise Refused(
             f"{node.name} would start a second group: `{BOOTSTRAP}` is on.",
-            "Turn it off, also in its configuration.",
+            "Turn it off, both on the running server and in its configuration file.",
         )
 
 

@@ -40,7 +40,8 @@ class Line:
             return await asyncio.wait_for(self._answer(process, message), seconds)
         except TimeoutError:
             raise Unreachable(
-                f"The engine on {self.place} did not answer within {seconds:g} s.", "Is the host busy?"
+                f"chaosboard's engine on {self.place} did not answer within {seconds:g} s.",
+                "Check whether the host is overloaded.",
             ) from None
 
     async def _answer(self, process: Any, message: Message) -> RemoteAnswer:
@@ -83,7 +84,9 @@ class Line:
                 await self._answer(process, {"do": "hello"})  # Python first compiles a new copy
         except TimeoutError:
             connection.abort()
-            raise Unreachable(f"{self.place} did not take the engine within {SETUP_TIMEOUT:g} s.") from None
+            raise Unreachable(
+                f"Could not install chaosboard's engine on {self.place} within {SETUP_TIMEOUT:g} s."
+            ) from None
         except BaseException:
             connection.abort()
             raise

@@ -130,7 +130,7 @@ async def _connect(place: Place, config: list[Path], configured: Any) -> Any:
         user = place.user or configured.username
         what = "neither a key nor the password" if place.password else "no key"
         raise Unreachable(
-            f"{place} does not let {user} in: {what} was accepted.",
+            f"{place} refused the login of {user}: {what} was accepted.",
             f"Add the public key to ~{user}/.ssh/authorized_keys there, or name another user or key.",
         ) from None
     except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError) as error:
@@ -139,7 +139,9 @@ async def _connect(place: Place, config: list[Path], configured: Any) -> Any:
         ) from None
     except (OSError, TimeoutError, asyncssh.Error) as error:
         why = str(error) or f"no answer within {CONNECT_TIMEOUT:g} s"
-        raise Unreachable(f"{place} cannot be reached by SSH: {why}.", "Is it up, and sshd there?") from None
+        raise Unreachable(
+            f"{place} cannot be reached by SSH: {why}.", "Check that the host is up and that sshd is running."
+        ) from None
 
 
 async def _configured(host: str, config: list[Path]) -> Any:
@@ -168,14 +170,14 @@ def _known(place: Place, configured: Sequence[str]) -> tuple[Any, str]:
 
 def _file(name: str, what: str, place: Place) -> Path:
     if "\0" in name or not os.path.isfile(path := os.path.expanduser(name)):
-        raise Unreachable(f"{name}, the {what} of the ssh driver for {place}, is not there.")
+        raise Unreachable(f"{name}, the {what} of the ssh driver for {place}, does not exist.")
     return Path(path)
 
 
 def _unknown_key(place: Place, known: Any, where: str) -> tuple[str, str]:
     if known.match(place.host, "", place.port if place.port != 22 else None)[0]:
         return (
-            f"{place} shows another host key than the one in {where}.",
+            f"The host key of {place} does not match the key in {where}.",
             "Check the host, then update its key in that file.",
         )
     return (
@@ -209,11 +211,16 @@ async def _sudo(connection: Any, place: Place) -> tuple[list[str], str]:
     if free.exit_status == 127:
         raise Unreachable(f"There is no sudo on {place}.", "Install it there, or sign in as root.")
     if not place.password:
-        raise Refused(f"sudo on {place} needs a password.", "Enter it as password of the ssh driver.")
+        raise Refused(
+            f"sudo on {place} needs a password.", "Enter it in the ssh driver's `password` setting."
+        )
     line = f"{credentials.reveal(place.password)}\n"
     ask = ["sudo", "-k", "-S", "-p", ""]
     if (await connection.run(shlex.join([*ask, "true"]), input=line)).exit_status != 0:
-        raise Refused(f"sudo on {place} does not accept the password.", "Correct it, or the sudoers there.")
+        raise Refused(
+            f"sudo on {place} does not accept the password.",
+            "Correct the password, or the sudoers file on that host.",
+        )
     return ask, line
 
 
@@ -224,7 +231,7 @@ async def _look(connection: Any, place: Place) -> HostFacts:
         version = ".".join(map(str, host["version"]))
         raise Unreachable(
             f"{place.python} on {place} is Python {version}; the engine needs 3.11 or newer.",
-            "Install one there, and name it as python of the ssh driver.",
+            "Install a newer Python there, and enter its path in the ssh driver's `python` setting.",
         )
     return host
 
@@ -237,7 +244,7 @@ def _lacks_psutil(host: HostFacts, place: Place) -> bool:
     version = (int(host["version"][0]), int(host["version"][1]))
     if host["like"] != like or not portable(version, sys.version_info[:2]):
         raise Unreachable(
-            f"{place} has no psutil, and is another kind of machine than this one "
+            f"{place} has no psutil, and its platform differs from this host's "
             f"({' '.join(host['like'])}, not {' '.join(like)}).",
             "Install it there: apt-get install python3-psutil, or pip install psutil.",
         )
@@ -253,7 +260,9 @@ async def _python(connection: Any, place: Place, script: str, *arguments: str, i
             f"There is no {place.python} on {place}.", "Install Python 3.11 or newer there, or name its path."
         )
     if done.exit_status != 0:
-        raise Unreachable(f"{place} did not take the engine: {words[-1] if words else 'no reason given'}.")
+        raise Unreachable(
+            f"Could not install chaosboard's engine on {place}: {words[-1] if words else 'no reason given'}."
+        )
     return str(done.stdout.decode())
 
 

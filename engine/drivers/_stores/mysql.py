@@ -35,7 +35,7 @@ class MysqlStore:
     def capture_lock(self, node: Node, table: str, database: str) -> Captured:
         """The server checks the right before the name, so a table that does not exist shows it without a lock."""
         if not table:
-            raise Refused(f"Can't lock a table of {node.name}: none is named.", "Set `table`.")
+            raise Refused(f"Can't lock a table of {node.name}: no table is specified.", "Set `table`.")
         *schema, name = (f"`{part.strip('`').replace('`', '``')}`" for part in table.split(".", 1))
         captured = {**_place(node, database), "table": ".".join((*schema, name))}
         _ask(captured, f"SELECT 1 FROM {captured['table']} LIMIT 0")
@@ -49,7 +49,7 @@ class MysqlStore:
 
         if not Servers.of(captured).ask(captured["me"], may_lock):
             raise Refused(
-                f"Can't lock {table}: the login lacks the right.", "Grant LOCK TABLES on its database."
+                f"Can't lock {table}: the login lacks permission.", "Grant LOCK TABLES on its database."
             )
         return captured
 
@@ -85,11 +85,11 @@ class MysqlStore:
         captured = _place(node, database)
         setting, value = min(_ask(captured, SETTINGS))
         if is_on(value):
-            raise Refused(f"{setting} is on in {node.name} already.", "Turn it off first.")
+            raise Refused(f"{setting} is already on in {node.name}.", "Turn it off first.")
         if missing := Servers.of(captured).ask(captured["me"], partial(missing_rights, setting=setting)):
             raise Refused(
                 f"Can't make the sessions in {node.name} read-only: the login lacks {join(missing)}.",
-                "Grant that, or use refuse-writes where a managed service does not allow it.",
+                "Grant that privilege. If a managed service does not allow it, use the fault `refuse-writes`.",
             )
         ((own, database),) = _ask(captured, "SELECT substring_index(user(), '@', 1), database()")
         if not user and not database:

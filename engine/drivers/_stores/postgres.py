@@ -53,11 +53,13 @@ class PostgresStore:
             raise Refused(f"{node.name} has no table {table!r}.", "Set `table`, and its `database`.")
         name, may_lock, user = found[0]
         if not may_lock:
-            raise Refused(f"Can't lock {name}: {user} lacks the right.", f"Grant UPDATE on {name} to {user}.")
+            raise Refused(
+                f"Can't lock {name}: {user} lacks permission.", f"Grant UPDATE on {name} to {user}."
+            )
         if servers.is_pooled(me) and not _allows_transactions(servers, me):
             raise Refused(
                 f"Can't lock {name}: the pooler at {me} allows no transactions.",
-                "Give the node the address of the server itself.",
+                "Set the node's address to the database server itself, not the pooler.",
             )
         return {"me": me, "table": name, **servers.captured}
 
@@ -96,7 +98,9 @@ class PostgresStore:
     def capture_sessions(self, node: Node, user: str, database: str) -> Captured:
         servers, me = _servers(node, database), identity(node.own_address)
         if not (found := servers.ask(me, ROLE, user)):
-            raise Refused(f"{node.name} has no user {user!r}.", "Set `user` to that of the application.")
+            raise Refused(
+                f"{node.name} has no user {user!r}.", "Set `user` to the application's database user."
+            )
         user, role, own_database, is_superuser, may_end = found[0]
         place, failure = f"{role} IN DATABASE {own_database}", f"Can't make the sessions of {user} read-only"
         if servers.is_standby(me):
@@ -105,13 +109,13 @@ class PostgresStore:
             raise Refused(f"{failure}: it is a superuser, and the login is not.", f"Log in as {user}.")
         if not may_end or not _may_change(servers, me, place):
             raise Refused(
-                f"{failure}: the login lacks the right.",
+                f"{failure}: the login lacks permission.",
                 f"Log in as {user}, or grant CREATEROLE, pg_signal_backend, "
                 f"and since PostgreSQL 16 the ADMIN OPTION on {user}.",
             )
         before = next((value for (value,) in servers.ask(me, VALUE, user)), None)
         if before not in (None, "off", "false"):
-            raise Refused(f"{SETTING} is set for {user} already.", "Reset it first.")
+            raise Refused(f"{SETTING} is already set for {user}.", "Reset it first.")
         captured = {"me": me, "user": user, "role": place, "before": before, **servers.captured}
         return captured | {"is_pooled": servers.is_pooled(me)}
 

@@ -30,7 +30,7 @@ class RedisStore:
         except Unreachable:
             raise
         except EngineError as error:
-            remedy = "It needs Redis 6.2 and the right +client|pause, which a managed service may withhold."
+            remedy = "This fault needs Redis 6.2 and the ACL permission +client|pause, which a managed service may withhold."
             raise Refused(f"Can't pause the writes: {error.message}", remedy) from None
         captured = {"me": me, **servers.captured}
         self.is_locked(captured, "")  # refuses a login that could not verify the rollback

@@ -16,7 +16,7 @@ from engine.exchange.journeys.calls import Paste as Paste
 MAX_BYTES = 50_000_000  # of a file
 MAX_YAML_PARTS = 500_000
 _FENCE = re.compile(r"^```.*", re.MULTILINE)  # of Markdown
-UNKNOWN = "This is no curl command, HAR file or OpenAPI document, and no Postman collection. In the browser, use “Copy as cURL”."
+UNKNOWN = "This is not a curl command, HAR file, OpenAPI document or Postman collection. In the browser, use “Copy as cURL”."
 
 
 def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Paste:
@@ -26,7 +26,7 @@ def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Pas
     """
     text = (_decoded(source) if isinstance(source, bytes) else source).removeprefix("\ufeff")
     if "\0" in text:
-        raise _refusal("This is not a text. Use curl commands, a HAR file or an OpenAPI document.")
+        raise _refusal("This is not text. Use curl commands, a HAR file or an OpenAPI document.")
     text = _FENCE.sub("", text)
     data = _data(text)
     if har.is_one(data):
@@ -46,12 +46,12 @@ def read(source: str | bytes, variables: Mapping[str, str] | None = None) -> Pas
 
 def _decoded(data: bytes) -> str:
     if len(data) > MAX_BYTES:
-        raise _refusal(f"The file has more than {MAX_BYTES // 10**6} MB. Record fewer requests.")
+        raise _refusal(f"The file is larger than {MAX_BYTES // 10**6} MB. Record fewer requests.")
     try:
         return data.decode(encoding_of(data))
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
-        raise _refusal("This is not a text in UTF-8. Save it as UTF-8.", line) from None
+        raise _refusal("This is not UTF-8 text. Save it as UTF-8.", line) from None
 
 
 def _data(text: str) -> Any:

@@ -51,7 +51,7 @@ def calls(source: Command, words: Sequence[str], paste: Paste) -> list[Call]:
         raise _refusal(source, "-d @ reads the standard input. Write the JSON into the command.")
     if given.get("format", "json") != "json":
         raise _refusal(
-            source, "A journey writes its messages as JSON. Remove -format, and convert the message."
+            source, "Journeys need gRPC messages in JSON. Remove -format, and convert the message."
         )
     for name in sorted(given.keys() - SAME_REQUEST):
         paste.note(place, _why_left_out(name))

@@ -96,7 +96,7 @@ class _Reader:
         scope = self._within(outer, folder, folder.get("auth"))
         if len(scope.before) > MAX_FOLDERS:
             raise BadInput(
-                [Problem("", f"Folders are nested more than {MAX_FOLDERS} deep. Export one of them.")]
+                [Problem("", f"Folders are nested more than {MAX_FOLDERS} deep. Export a subfolder instead.")]
             )
         variables = folder.get("variable")
         if isinstance(variables, list):
@@ -121,9 +121,12 @@ class _Reader:
             self.place, self.scope = items[i].place, items[i].scope
             self._item(items[i].item, items[i].request)
         for i in doubtful:
-            self.paste.note(items[i].place, "A script may choose the next request. The listed order is used.")
+            self.paste.note(
+                items[i].place,
+                "A Postman script may change the order of requests. The journey uses the listed order.",
+            )
         for i in sorted({*range(len(items))}.difference(reached)):
-            self.paste.note(items[i].place, "Left out: setNextRequest keeps the runner from reaching it.")
+            self.paste.note(items[i].place, "Left out: setNextRequest skips this request.")
 
     def finished(self) -> Paste:
         """An answer must have each value that is kept, so only those are kept that a later request sends."""
@@ -155,7 +158,9 @@ class _Reader:
             is_needed = method in READING or any(v and v.keep for v in tests.assignments.values())
             if method == "DELETE" or (before[-1].flow.may_skip and not is_needed):
                 return self.paste.note(self.place, "Left out: it changes data, and a script may skip it.")
-            self.paste.note(self.place, "A script may skip it. The journey always sends it.")
+            self.paste.note(
+                self.place, "A Postman script may skip this request. The journey always sends it."
+            )
         headers = {name: value for name, value in self._filled(_header_pairs(request.get("header"))) if name}
         url = self._url(request["url"])
         has_body = method not in ("GET", "HEAD") or item.get("protocolProfileBehavior", {}).get(
@@ -234,7 +239,10 @@ class _Reader:
             return f'{{"query": {query}, "variables": {self._fill(values).strip() or "{}"}}}', _TYPES["json"]
         if mode == "formdata":
             return self._form(content), multipart.CONTENT_TYPE
-        self.paste.note(self.place, "A short text stands for its file, which the collection lacks.")
+        self.paste.note(
+            self.place,
+            "The collection does not include the uploaded file, so the request uses a placeholder file.",
+        )
         return SAMPLE_FILE, "application/octet-stream"
 
     def _form(self, parts: list[Json]) -> str:
@@ -247,7 +255,10 @@ class _Reader:
                 body = (
                     f"--{multipart.BOUNDARY}\r\n{head}\r\nContent-Type: {kind}\r\n\r\n{SAMPLE_FILE}\r\n{body}"
                 )
-                self.paste.note(self.place, "A short text stands for its file, which the collection lacks.")
+                self.paste.note(
+                    self.place,
+                    "The collection does not include the uploaded file, so the request uses a placeholder file.",
+                )
         return body
 
     def _authorized(self, url: str, headers: dict[str, str]) -> tuple[str, dict[str, str]]:
@@ -264,13 +275,17 @@ class _Reader:
         elif kind == "basic" and not VARIABLE.search(login):
             value = f"Basic {base64.b64encode(login.encode(errors='replace')).decode()}"
         elif kind == "basic":
-            self.paste.note(self.place, f"Its login is left out: {VARIABLE.findall(login)[0]} has no value.")
+            self.paste.note(
+                self.place, f"The request's login is left out: {VARIABLE.findall(login)[0]} has no value."
+            )
         elif kind == "apikey" and given.get("in") == "query":
             url = _with_parameter(url, given["key"], token)
         elif kind == "apikey" and given.get("key"):
             name, value = given["key"], token
         elif kind not in ("noauth", "bearer", "apikey"):
-            self.paste.note(self.place, f"Its {kind} login is left out. Add a request that gets a token.")
+            self.paste.note(
+                self.place, f"The request's {kind} login is left out. Add a request that gets a token."
+            )
         return url, _with_header(headers, name, value) if value else headers
 
 

@@ -314,7 +314,7 @@ class _Linker:
             return self._guess(made[-1], name.lower())
         name = re.sub(r"\W", "_", name).lower()
         self.missing.append(name)
-        self.paste.note(draft.call.place, Reason(f"Replace {{{name}}} by its value.", Cause.BLANK, name))
+        self.paste.note(draft.call.place, Reason(f"Replace {{{name}}} with its value.", Cause.BLANK, name))
         return f"{{{name}}}"
 
     def _drop_cookies(self, draft: Draft) -> None:
@@ -329,7 +329,7 @@ class _Linker:
                 draft.headers[name] = "; ".join(pairs)
                 self.paste.note(
                     draft.call.place,
-                    "The cookies are sent as recorded. Add the login, since they may expire.",
+                    "The cookies are sent as recorded. They may expire, so add the login request too.",
                 )
             else:
                 del draft.headers[name]
@@ -352,7 +352,7 @@ class _Linker:
         if path and not is_sent and not CSRF.search(path):
             draft.headers["Authorization"] = f"Bearer {self._guess(login, 'token')}"
             self.paste.note(
-                draft.call.place, "The header Authorization is added, with the token of the login."
+                draft.call.place, "An Authorization header was added, with the token from the login."
             )
 
 

@@ -69,7 +69,7 @@ def mark(steps: Sequence[Draft], paste: Paste) -> Marked | None:
     for draft, value in chosen:
         put(steps, draft, value, everywhere=paste.kind != "openapi")
     if not chosen and any(draft.writes for draft in steps):
-        to_do = f"No field seems to take any text. Put {MARK} into one to find lost and duplicated requests."
+        to_do = f"No field seems to accept free text. Put {MARK} into a field to find lost and duplicated requests."
         paste.note("", Reason(to_do, Cause.UNPROVED))
     return next(iter(chosen), None)
 

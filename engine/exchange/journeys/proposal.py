@@ -103,20 +103,23 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
         else:
             if (page := kept.form_page(draft)) and _lacks(drafts, page, draft):
                 which = "the same page" if page.path == draft.path else page.resource or "/"
-                paste.note(call.place, f"A GET of {which} is added, which has the CSRF token.")
+                paste.note(call.place, f"A GET of {which} was added to fetch the CSRF token.")
                 drafts.append(page)
             drafts.append(draft)
         for name in multipart.stand_ins(draft.body) if draft.kind == "multipart" else ():
             paste.note(call.place, f"Field {name} uses a placeholder file.")
         if call.tls and not draft.to:
-            paste.note(call.place, "Its TLS options are left out: the service's connection applies.")
+            paste.note(
+                call.place,
+                "The request's TLS options are left out, because the service's connection settings apply.",
+            )
         if "@" in call.origin:
             paste.note(call.place, "The login in its URL is left out. Enter it in the service's connection.")
     if places.assumed:
         paste.note("", f"Requests to {_shown(places.assumed)} are sent to the nodes of {service.name}.")
     unsent = {name.lower() for draft in drafts for name in draft.call.headers.keys() - draft.headers.keys()}
     if dropped := sorted(filter(OF_THE_CLIENT.fullmatch, unsent)):
-        paste.note("", f"Headers of the browser or its connection are left out: {', '.join(dropped)}.")
+        paste.note("", f"Browser and connection headers are left out: {', '.join(dropped)}.")
     return drafts
 
 
@@ -195,10 +198,10 @@ def _effects(steps: list[Draft], marked: marking.Marked, known: list[str], paste
         if answer and marked.value.text in answer.shows and not draft.writes
     ]
     if not effects and pages:
-        to_do = f"{pages[-1].line} shows the typed text. Try looks there for an effect."
+        to_do = f"{pages[-1].line} shows the submitted text. Select Try to see whether it can serve as a data check."
         paste.note(pages[-1].call.place, Reason(to_do, Cause.UNPROVED))
     elif not effects:
-        to_do = "Add an effect that lists the marks, to find lost and duplicated requests."
+        to_do = "Add a data check to find lost and duplicated requests."
         paste.note("", Reason(to_do, Cause.UNPROVED))
     return effects
 

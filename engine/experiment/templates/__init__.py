@@ -59,7 +59,11 @@ class Needs:
     def refuse_unless(self, target: Target) -> None:
         """Raises Refused where `target` is not such a service."""
         if not self._takes(target.kind):
-            raise Refused(f"For services of type {join(self.kinds)}." if self.kinds else "No type lists it.")
+            raise Refused(
+                f"For services of type {join(self.kinds)}."
+                if self.kinds
+                else "No service type uses this template."
+            )
         if not self.about(target):
             raise Refused("For services with a leader.")
         if len(target.nodes) < self.nodes:
@@ -128,7 +132,9 @@ class Template:
         if not aim.called:
             self.needs.refuse_unless(aim.target)
         if self.needs.effects and EFFECTS not in aim.conditions:
-            raise Refused("Needs a journey with an effect.", "Add one to the service that users call.")
+            raise Refused(
+                "Needs a journey with a data check.", "Add such a journey to the service that users call."
+            )
         document = self._promised(aim)
         if aim.dependents is not None and any(isinstance(e, dict) for e in document.get("watch", ())):
             _refuse_without_clients(aim.target, aim.dependents)
@@ -169,9 +175,14 @@ class Template:
         if self.promises and (usual := kinds.Kind.workload) in (workload := document.get("workload") or {}):
             document["workload"] = {kinds.of(target.kind).workload: workload[usual]}
         if any(why_not_compatible(name, target.kind) for name in document.get("workload") or ()):
-            raise Refused(f"Needs a workload to find lost writes, and none runs on type {target.kind}.")
+            raise Refused(
+                f"Needs a workload to find lost writes, but no workload supports type {target.kind}."
+            )
         if lacks_requests(target) and document.get("workload") and self.promises:
-            raise Refused("Needs a workload to find lost writes.", f"Add data requests to {target.name}.")
+            raise Refused(
+                "Needs a workload to find lost writes.",
+                f"Edit {target.name} and add the requests that write and read data.",
+            )
         return document
 
     def _checked(self, document: Json, aim: Aim, rehearse: bool) -> Experiment:
@@ -235,8 +246,13 @@ def _refuse_without_clients(target: Target, dependents: Sequence[Target]) -> Non
 def _only_connect(services: Sequence[Target]) -> Refused:
     names = join([service.name for service in services])
     if all(service.kind == WORKER for service in services):
-        return Refused(f"Checks of {names} send no requests.", "Use it on a service with a port.")
-    return Refused(f"Checks of {names} only connect.", "Choose a type that sends requests, such as http.")
+        return Refused(
+            f"The health checks of {names} send no requests.", "Use this template on a service with a port."
+        )
+    return Refused(
+        f"The health checks of {names} only open a connection.",
+        "Choose a type that sends requests, such as http.",
+    )
 
 
 def _refuse_without_root(experiment: Experiment, target: Target) -> None:
@@ -267,7 +283,7 @@ def _accept(name: str, package: object) -> Template:
     if not isinstance(package, ModuleType):
         raise plugins.Unfit("its entry point must name the package that holds its YAML file")
     if name.startswith("own-"):
-        raise plugins.Unfit("names that begin with own- are those of saved templates")
+        raise plugins.Unfit("names that begin with own- are reserved for saved templates")
     template = _read(name, resources.files(package) / f"{name.replace('-', '_')}.yaml")
     limits = [promise.expect for promise in template.promises]
     for faults in (template.parts.get("faults") or [], *template.instead):

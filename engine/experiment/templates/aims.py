@@ -91,8 +91,8 @@ def fit(
     if refusals:
         raise refusals[0]
     if template.aims_at == WORKER:
-        raise Refused(f"{service.name} has no worker.", "Add one that depends on the same queue.")
-    raise Refused(f"{service.name} has no dependencies.", "Edit the service to set them.")
+        raise Refused(f"{service.name} has no worker.", "Add a worker that depends on the same queue.")
+    raise Refused(f"{service.name} has no dependencies.", "Edit the service to set its dependencies.")
 
 
 def _aims(template: Template, service: Target, application: Application) -> Iterator[Aim]:

@@ -91,7 +91,7 @@ class _LinkFault(Fault):
         for node in self.candidates(target):
             driver = driver_for(node, Calls)[1]
             if not isinstance(driver, _Decrypts):
-                raise Refused(why, f"To decrypt them, run chaosboard on the host of {node.name}.")
+                raise Refused(why, f"To decrypt the calls, run chaosboard on the host of {node.name}.")
             if remedy := driver.why_not_decrypted(node, to):
                 raise Refused(why, remedy)
 
@@ -192,7 +192,7 @@ class _LinkFault(Fault):
     def why_not_extend(self, captured: Captured) -> str:
         if "packets" not in captured:
             return ""
-        return "Its rules expire in the kernel at a fixed time."
+        return "This fault's firewall rules expire at a fixed time."
 
     def prolong(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:
         if "calls" in captured:
@@ -237,7 +237,7 @@ class _PacketFault(_LinkFault):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.to and self.between != "clients":
-            raise ValueError("to and between both select the traffic. Remove one of them.")
+            raise ValueError("`to` and `between` both select the traffic. Remove one of them.")
 
     @abstractmethod
     def packets(self) -> PacketDisturbance:

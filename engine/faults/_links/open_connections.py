@@ -26,4 +26,4 @@ class _OpenConnectionsFault(_LinkFault):
         return Effect(True, NOTHING_TO_HIT) if self.may_miss and effect.holds and effect.hits == 0 else effect
 
     def why_not_extend(self, captured: Captured) -> str:
-        return "It chose its connections at the injection."
+        return "This fault affects only the connections that were open when it was injected."

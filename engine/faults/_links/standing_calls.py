@@ -25,7 +25,7 @@ class StandingCalls(Fault):
     """Disturbs nothing."""
 
     to: str = param("", help="The destination, with its addresses.")
-    hows: Json = param({}, help="The disturbances that the run will ask for, by the number of their step.")
+    hows: Json = param({}, help="The faults that the run will inject, by step number.")
 
     needs: ClassVar[Needs] = Calls
 

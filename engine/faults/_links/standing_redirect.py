@@ -23,7 +23,7 @@ NAME = "standing-redirect"  # in undo records
 class StandingRedirect(Fault):
     """Does nothing where the node's host can inject all of `kinds` without a link proxy: `captured["stands"]` is false then."""
 
-    kinds: list[str] = param([], help="The faults of the run that may need it.")
+    kinds: list[str] = param([], help="The faults of the run that may need the link proxy.")
 
     needs: ClassVar[Needs] = Redirect
 

@@ -31,7 +31,7 @@ class Failover(Manager):
 
     def why_not_start(self) -> str:
         if not self._pid():
-            return f"{self.name} manages {self.data} but does not run. Start {self.name}."
+            return f"{self.name} manages {self.data} but is not running. Start {self.name}."
         if self.name == PATRONI and patroni.is_paused(Path(self.data)):
             return f"Patroni is paused and would not start {self.data}. Run `patronictl resume`."
         return ""
@@ -43,7 +43,10 @@ class Failover(Manager):
         """pg_autoctl waits forever for a server that is killed as it starts. One that is held goes on as a primary."""
         if self.name == PATRONI:
             return ""
-        return f"A server of {self.name} that is kept down could come back as a second primary. Leave out keep_down."
+        return (
+            f"If a server managed by {self.name} is kept down, it could come back as a second primary. "
+            "Leave out keep_down."
+        )
 
     def why_delayed(self) -> str:
         with contextlib.suppress(Unreachable):

@@ -43,7 +43,7 @@ class Pm2(Manager):
         return {self.daemon["pid"]}
 
     def why_not_start(self) -> str:
-        return f"The pm2 of {self.app} has ended. Run `pm2 resurrect`." if not self._daemon() else ""
+        return f"The pm2 daemon of {self.app} has exited. Run `pm2 resurrect`." if not self._daemon() else ""
 
     def _daemon(self) -> int:
         """Its pid, also after pm2 itself was restarted; 0 where none runs."""
@@ -177,7 +177,7 @@ def _app_at(daemon: int, port: int, apps: tuple[App, ...]) -> str:
                         held = psutil.Process(app.pid).net_connections("tcp")
                         if any((s.laddr[1:], s.raddr[1:]) == ((port,), (own,)) for s in held):
                             return app.name
-    raise Unreachable(f"No app of pm2 takes connections on port {port}.", "Name an instance by its pid_file.")
+    raise Unreachable(f"No pm2 app accepts connections on port {port}.", "Name an instance by its pid_file.")
 
 
 def _id_of(pid: int) -> int | None:

@@ -22,9 +22,9 @@ from engine.target import Target
 from engine.text import count, join
 
 NET_RAW = 13  # the capability
-SAMPLED = "Short connections can have been missed. Run chaosboard as root to see them."
+SAMPLED = "Short connections may have been missed. Run chaosboard as root to see them."
 UNSEEN = "The calls of "
-BUSY = "Short connections can have been missed: the host was busy, or allows no real-time priority."
+BUSY = "Short connections may have been missed: the host was busy, or allows no real-time priority."
 
 
 class Dependency(NamedTuple):
@@ -167,10 +167,10 @@ def _discovered(parties: Sequence[Party], taken: set[str], *, ask: bool) -> dict
 
 def _notes(watch: Watch, calls: CallMap) -> Iterator[str]:
     if unseen := calls.unseen:
-        yield f"{UNSEEN}{join(unseen)} were not watched: no driver shows their processes on this host."
+        yield f"{UNSEEN}{join(unseen)} were not watched: chaosboard can't find their processes on this host."
     elif watch.record is None:
         yield "The calls were not watched: the kernel does not list its sockets."
     if watch.record and watch.record.is_sampled:
         yield BUSY if standing.holds(NET_RAW) else SAMPLED
     elif calls.missed:
-        yield f"Short connections can have been missed: the caller of {count(calls.missed, 'address')} was not found."
+        yield f"Short connections may have been missed: the caller of {count(calls.missed, 'address')} was not found."

@@ -27,7 +27,7 @@ def serving(url: str) -> Discovered:
     Raises BadInput for a wrong URL.
     """
     if "://" not in url:
-        raise BadInput([Problem("url", "Enter a whole URL, such as http://127.0.0.1:8000.")])
+        raise BadInput([Problem("url", "Enter a full URL, such as http://127.0.0.1:8000.")])
     try:
         plain = Target.from_dict({"name": "service", "nodes": [{"address": url}]})
     except BadInput as error:

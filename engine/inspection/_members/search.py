@@ -29,7 +29,7 @@ def services_at(given: Sequence[Endpoint], source: str) -> Discovery:
     """The service of these nodes with all its members, and the service that elects its leader."""
     walks = answered(_search(given, Local.read()))
     if not walks[0].nodes:
-        return Discovery((), {given[0].address: "Skipped: an SSH port, or a forbidden address."})
+        return Discovery((), {given[0].address: "Skipped: this is an SSH port or a forbidden address."})
     ports = [port for number, walk in enumerate(walks) for port in _ports(walk, number)]
     services = discovery._of_ports(ports, {endpoint.key: source for endpoint, _ in ports}, are_grouped=True)
     problem = _why_incomplete(walks[0])

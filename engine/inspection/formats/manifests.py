@@ -120,11 +120,11 @@ def _objects(documents: Iterable[Document], reading: Reading) -> list[Named]:
                 reading.note(f"{kind} {name}".strip(), "Skipped: invalid name or namespace.")
                 continue
             if (kind, namespace, name) in objects:
-                reading.note(name, f"The {kind} is defined twice, and the last one counts.")
+                reading.note(name, f"The {kind} is defined twice. The last definition is used.")
             for key, line in document.twice[:1]:
                 reading.note(
                     document.file or "Text",
-                    f"Line {line} repeats `{key}`, and the last one counts.",
+                    f"Line {line} repeats `{key}`. The last value is used.",
                 )
             whole = Field(item, f"{kind} {name}")
             objects[kind, namespace, name] = Named(kind, name, namespace, whole["spec"], whole)
@@ -184,7 +184,7 @@ def _member(
     served.sort(key=lambda container: containers.sidecars_last(container["name"].text))
     way = min(_ways(workload, served, fronts, reading), key=lambda way: way.rank, default=None)
     if way and way.auxiliary:
-        reading.note(name, f"Port {way.port} may not be for clients, and no Service has another one.")
+        reading.note(name, f"Port {way.port} may not be for clients, and no Service exposes another port.")
     words = [word.text for key in ("command", "args") for word in served[0][key].entries()]
     is_worker = not fronts and workers.is_named_worker([name, *words])
     if not fronts and not is_worker:

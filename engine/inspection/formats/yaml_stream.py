@@ -89,7 +89,7 @@ class _Builder:
         self.reading.values.spend()
         if isinstance(event, yaml.AliasEvent):
             if event.anchor not in self.anchors:  # not quoted: it may be a password
-                raise self._refusal("unknown alias. Put a text that begins with * in quotes", event)
+                raise self._refusal("unknown alias. Put a value that begins with * in quotes", event)
             value, size = self.anchors[event.anchor]
             self.reading.repeated.spend(size)
             return value
@@ -121,7 +121,7 @@ class _Builder:
         for event in self._inner():
             key, value = self._value(event, depth), self._value(next(self.events), depth)
             if isinstance(key, dict | list | Replacing):
-                raise self._refusal("a key is not a text. If this is a template, render it first", event)
+                raise self._refusal("a key is not a string. If this is a template, render it first", event)
             if key == MERGE and not getattr(event, "style", ""):
                 for other in value if isinstance(value, list) else [value]:
                     if not isinstance(other, dict):

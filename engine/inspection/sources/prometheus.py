@@ -42,7 +42,7 @@ async def targets(host: str, port: int) -> list[Endpoint]:
     except (WireError, OSError):  # a timeout too
         raise Unreachable(f"Not found at {host}:{port}.") from None
     except (ValueError, KeyError, TypeError):
-        raise Unreachable(f"{host}:{port} is another service.") from None
+        raise Unreachable(f"{host}:{port} is not Prometheus.") from None
     finally:
         await client.close()
 

@@ -50,7 +50,7 @@ class Method:
         try:
             self._signature = schema.signature(self._service, self._name) if files else None
         except Unfit as why:
-            raise Refused(f"{', '.join(files)}: {why}.", f"Write the file with {MAKE_FILE}.") from None
+            raise Refused(f"{', '.join(files)}: {why}.", f"Create the file with {MAKE_FILE}.") from None
 
     async def call(
         self, channel: Channel, headers: Iterable[tuple[str, str]], body: bytes, host: str
@@ -131,7 +131,7 @@ def _decoded(kind: Descriptor, messages: Sequence[bytes], types: AnyTypes) -> li
         return [as_json(GetMessageClass(kind).FromString(message)) for message in messages]
     except (DecodeError, json_format.Error, ValueError):
         raise Unfit(
-            f"the answer is not a valid {kind.full_name}. Check that the descriptors are current"
+            f"the response is not a valid {kind.full_name}. Check that the descriptors are current"
         ) from None
 
 

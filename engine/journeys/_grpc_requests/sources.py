@@ -34,7 +34,7 @@ class NotReflected(Exception):
 
 def read_file(file: str) -> list[FileDescriptorProto]:
     """Raises Refused."""
-    remedy = f"Write it with {MAKE_FILE}."
+    remedy = f"Create it with {MAKE_FILE}."
     try:
         path = Path(expanduser(file))
         if not path.is_file() or path.stat().st_size > MAX_FILE:
@@ -88,5 +88,5 @@ class Reflection:
                     if part.field_number == FILES:
                         self.schema.add(FileDescriptorSet.FromString(part.data).file)
         except (DecodeError, TypeError):
-            raise BadDescriptors("the answer of the server's reflection is not valid") from None
+            raise BadDescriptors("the server's reflection response is not valid") from None
         return reply

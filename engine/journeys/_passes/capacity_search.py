@@ -21,8 +21,8 @@ def needed_for(rate: float) -> float:
 def shortfall(capacity: float, rate: float) -> str:
     """A capacity above the rate can still be too low, so the sentence names the reserve."""
     return (
-        f"The application completes at most {capacity:.3g} passes/s. A rate of {rate:g}/s needs "
-        f"{needed_for(rate):.3g}/s, so that it can catch up after a fault."
+        f"The application completes the journey at most {capacity:.3g} times per second. "
+        f"A rate of {rate:g}/s needs a capacity of {needed_for(rate):.3g}/s to catch up after a fault."
     )
 
 

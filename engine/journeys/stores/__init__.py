@@ -48,8 +48,8 @@ def refuse_unfit(effect: Effect, service: Target) -> None:
         )
         fitting = [name for name, kind in kinds.every() if effect.store_key in kind.stores and name != "tcp"]
         raise Refused(
-            f"Effect {effect.name} can't {act}: its kind is {service.kind}.",
-            f"Set `service` to one of kind {' or '.join(fitting)}.",
+            f"Data check {effect.name} can't {act}: its kind is {service.kind}.",
+            f"Set `service` to a service of type {' or '.join(fitting)}.",
         )
 
 

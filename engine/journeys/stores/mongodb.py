@@ -38,7 +38,7 @@ def _parse(query: str) -> tuple[str, list[Json]]:
     if not isinstance(pipeline, list) or not all(isinstance(stage, dict) for stage in pipeline):
         raise ValueError(EXPECTED)
     if writing := next((name for stage in pipeline for name in stage if name in WRITING), ""):
-        raise ValueError(f"An effect only reads. Remove the stage {writing}.")
+        raise ValueError(f"A data check must be read-only. Remove the stage {writing}.")
     return collection, pipeline
 
 

@@ -91,7 +91,7 @@ def sentence(problem: checks.Problem, tried: Try, journey: str, caller: str) -> 
         return f"Journey {journey} got {first['blame'] if first else ''} in place of an error"
     if problem.kind == checks.WRONG_ANSWER:
         loss = first["loss"] if first else ""
-        return f"A successful answer to journey {journey} {LACKS.get(loss) or f'had {ChangedAnswers(0, loss, 1, 1).words}'}"
+        return f"A successful response to journey {journey} {LACKS.get(loss) or f'had {ChangedAnswers(0, loss, 1, 1).words}'}"
     waited = f"{int(tried['outage'])} s"
     if tried["broken"] == "background":
         return f"The background calls of {caller} stopped for more than {waited}"

@@ -77,7 +77,7 @@ def of_replica(replica: Replica) -> str:
     if replica.state == "differs" and replica.missing:
         return f"Replica {replica.node} lacks {text.count(replica.missing, 'acknowledged write')}"
     if replica.state == "differs":
-        return f"Replica {replica.node} has other data than the leader"
+        return f"Replica {replica.node} has different data than the leader"
     if replica.state == "behind":
         return f"Replica {replica.node} was still catching up, so it was not compared"
     return f"Replica {replica.node} was not read: {replica.why.rstrip('.')}"
@@ -115,6 +115,6 @@ def summary_lines(result: Result) -> list[str]:
     for split in result.split_brain:
         until = "the end" if split.to is None else text.seconds(split.to)
         lines.append(
-            f"{text.join(split.nodes)} both claimed the role from {text.seconds(split.from_)} to {until}."
+            f"{text.join(split.nodes)} both claimed to be the leader from {text.seconds(split.from_)} to {until}."
         )
     return [*lines, *filter(None, [cluster.explanation]), *claims(result)]

@@ -28,7 +28,7 @@ class Orders:
         try:
             return self._do(json.loads(line))
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-            return {"error": f"The lab's switch does not understand this: {error!r}."}
+            return {"error": f"The lab's switch does not understand the command: {error!r}."}
 
     def _do(self, message: Order) -> Answer:
         action = message["do"]

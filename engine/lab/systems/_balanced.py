@@ -76,8 +76,10 @@ class Balanced(System):
     check: ClassVar[str]  # how HAProxy checks a node
     forward: ClassVar[str]  # how nginx reaches the nodes
 
-    balancer: str = param("haproxy", choices=("haproxy", "nginx"), help="what stands before the nodes")
-    algorithm: str = param("roundrobin", choices=tuple(ON_NGINX), help="how it chooses a node")
+    balancer: str = param(
+        "haproxy", choices=("haproxy", "nginx"), help="the load balancer in front of the nodes"
+    )
+    algorithm: str = param("roundrobin", choices=tuple(ON_NGINX), help="how the load balancer chooses a node")
 
     @property
     def seats(self) -> int:

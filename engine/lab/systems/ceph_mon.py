@@ -36,7 +36,7 @@ crash_dir = {folder}
 
 @dataclass(frozen=True)
 class CephMon(System):
-    """The monitors of a Ceph cluster, which keep its maps on Paxos."""
+    """The monitors of a Ceph cluster, which replicate its maps with Paxos."""
 
     kinds: ClassVar[Mapping[str, str]] = {"": "ceph-mon"}
     needs: ClassVar[tuple[Program, ...]] = (CEPH_MON, MONMAPTOOL)

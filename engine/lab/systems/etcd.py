@@ -12,7 +12,7 @@ from engine.lab.systems import ClusterServers, System
 
 @dataclass(frozen=True)
 class Etcd(System):
-    """An etcd cluster: a key-value store on Raft."""
+    """An etcd cluster: a key-value store replicated with Raft."""
 
     kinds: ClassVar[Mapping[str, str]] = {"": "etcd"}
     needs: ClassVar[tuple[Program, ...]] = (ETCD,)

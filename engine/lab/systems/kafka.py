@@ -72,7 +72,9 @@ class Kafka(System):
 
     heap: int = param(256 << 20, unit="size", help="Java heap of each node.", least=128 << 20, most=16 << 30)
     secure: bool = param(False, help=f"Clients need TLS, and log in as {USER} with PLAIN or SCRAM.")
-    settings: dict[str, str] = param({}, help="More settings of each broker, as in {num.partitions: 3}.")
+    settings: dict[str, str] = param(
+        {}, help="Extra settings for each broker, for example {num.partitions: 3}."
+    )
 
     def lay_out(self, site: Site) -> list[Server]:
         extras.require("kafka")

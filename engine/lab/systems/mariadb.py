@@ -47,7 +47,7 @@ class Mariadb(System):
     _flags: ClassVar[tuple[str, ...]] = FLAGS
     _scripts: ClassVar[tuple[str, str]] = (GRANTS + PRIMARY, GRANTS + REPLICA)  # for the first start
 
-    nodes: int = param(1, help="how many nodes, the primary among them", least=1, most=5)
+    nodes: int = param(1, help="how many nodes, including the primary", least=1, most=5)
 
     def lay_out(self, site: Site) -> list[Server]:
         template = self._template(site)

@@ -33,7 +33,10 @@ class Mongodb(System):
     linked: ClassVar[str] = "members, and clients and each member"
 
     nodes: int = param(3, help="Number of members, arbiters included.", least=1, most=7)
-    arbiter: bool = param(False, help="The last member only votes. The default write concern is then w: 1.")
+    arbiter: bool = param(
+        False,
+        help="Make the last member an arbiter, which votes but stores no data. The default write concern is then w: 1.",
+    )
     election_timeout: float = param(10.0, unit="duration", help="electionTimeoutMillis.", least=0.5)
 
     def __post_init__(self) -> None:

@@ -59,7 +59,7 @@ class Mysql(Mariadb):
     _flags: ClassVar[tuple[str, ...]] = FLAGS
     _scripts: ClassVar[tuple[str, str]] = (PRIMARY, REPLICA)
 
-    nodes: int = param(2, help="how many nodes, the source among them", least=1, most=5)
+    nodes: int = param(2, help="how many nodes, including the source", least=1, most=5)
 
     def _template(self, site: Site) -> Path:
         extras.require("mysql")

@@ -36,14 +36,14 @@ Row = tuple[str, Place, int, int, Door]  # name, place, client port, route port,
 
 @dataclass(frozen=True)
 class Nats(System):
-    """NATS servers with JetStream, whose streams and whose own order are kept on Raft."""
+    """NATS servers with JetStream, which replicates streams and metadata with Raft."""
 
     kinds: ClassVar[Mapping[str, str]] = {"": "nats"}
     needs: ClassVar[tuple[Program, ...]] = (NATS,)
 
     linked: ClassVar[str] = "servers, and clients and each server"
 
-    nodes: int = param(3, help="how many nodes; it needs three to keep anything", least=3, most=9)
+    nodes: int = param(3, help="how many nodes; storing data needs at least three", least=3, most=9)
 
     def lay_out(self, site: Site) -> list[Server]:
         binary, rows = NATS.get(), self._rows(site)

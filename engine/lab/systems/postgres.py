@@ -36,7 +36,7 @@ class Postgres(System):
     needs: ClassVar[tuple[Program, ...]] = (POSTGRES,)
     linked: ClassVar[str] = "the primary and its standbys, and clients and each of them"
 
-    nodes: int = param(2, help="how many nodes, the primary among them", least=1, most=5)
+    nodes: int = param(2, help="how many nodes, including the primary", least=1, most=5)
 
     def lay_out(self, site: Site) -> list[Server]:
         for name in self.names:

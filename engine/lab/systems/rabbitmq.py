@@ -37,7 +37,7 @@ collect_statistics_interval = 1000
 
 @dataclass(frozen=True)
 class Rabbitmq(System):
-    """A RabbitMQ cluster with a quorum queue called chaosboard, which is kept on Raft."""
+    """A RabbitMQ cluster with a quorum queue called chaosboard, replicated with Raft."""
 
     kinds: ClassVar[Mapping[str, str]] = {"": "rabbitmq"}
     needs: ClassVar[tuple[Program, ...]] = (RABBITMQ,)

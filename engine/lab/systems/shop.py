@@ -114,7 +114,10 @@ class Shop(System):
     )
     mail_time: float = param(0.5, unit="duration", most=10, help="Time that the worker needs for one mail.")
     small: bool = param(False, help="Start only the balancer, the API, the database and the cache.")
-    under_exec: bool = param(False, help="Start the API with exec, so that `to` works without root or links.")
+    under_exec: bool = param(
+        False,
+        help="Start the API under `chaosboard exec`, so that faults on its outgoing calls work without root or link proxies.",
+    )
 
     def __post_init__(self) -> None:
         for name in set(self.weak) - set(SWITCHES):

@@ -59,7 +59,7 @@ class Valkey(System):
     needs: ClassVar[tuple[Program, ...]] = (VALKEY,)
 
     nodes: int = param(
-        3, help="how many servers, the primary among them; each has a Sentinel beside it", least=3, most=9
+        3, help="how many servers, including the primary; each has a Sentinel beside it", least=3, most=9
     )
 
     def lay_out(self, site: Site) -> list[Server]:

@@ -40,7 +40,7 @@ MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 
 @dataclass(frozen=True)
 class Zookeeper(System):
-    """A ZooKeeper ensemble: a tree of small values on Zab."""
+    """A ZooKeeper ensemble, which replicates a tree of small values with the Zab protocol."""
 
     kinds: ClassVar[Mapping[str, str]] = {"": "zookeeper"}
     needs: ClassVar[tuple[Program, ...]] = (JAVA, ZOOKEEPER)

@@ -73,7 +73,9 @@ async def _in_cluster(client: Redis, own: Membership) -> Membership:
         elif host and "handshake" not in flags:
             own = replace(own, members=(*own.members, address_of(host, port)))
     return replace(
-        own, cluster="Redis Cluster", election="The primaries elect a replica if one of them fails."
+        own,
+        cluster="Redis Cluster",
+        election="If a primary fails, the other primaries elect one of its replicas to replace it.",
     )
 
 

@@ -14,9 +14,12 @@ from engine.proxy._trust.caller import Caller
 from engine.text import join
 
 CAVEATS = (
-    "The files hold the roots of this host. If a caller has others, name them in these variables and run this again.",
-    "REQUESTS_CA_BUNDLE and CURL_CA_BUNDLE win over Session.verify of requests. Leave both out if a caller sets it.",
-    "AWS_CA_BUNDLE wins over ca_bundle in ~/.aws/config. Leave it out for such a caller, and for the AWS SDK for Go.",
+    "These files contain this host's root certificates. "
+    "If a caller uses other roots, point these variables at them and run this command again.",
+    "REQUESTS_CA_BUNDLE and CURL_CA_BUNDLE override Session.verify in the requests library. "
+    "Leave both out if a caller sets it.",
+    "AWS_CA_BUNDLE overrides ca_bundle in ~/.aws/config. "
+    "Leave it out if a caller uses that setting, and for the AWS SDK for Go.",
 )
 
 

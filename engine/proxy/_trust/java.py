@@ -16,7 +16,9 @@ OPTIONS = "JAVA_TOOL_OPTIONS"  # every JVM reads it, and all other options win o
 STORE, TYPE, PASSWORD = (f"-Djavax.net.ssl.trustStore{part}=" for part in ("", "Type", "Password"))
 COPY = "chaosboard-cacerts.p12"
 UNTRUSTING = "Java won't trust chaosboard's CA: {}. Faults inside its HTTPS calls are not tested."
-OTHER_JAVA = "Can't tell which Java the command starts. If its cacerts has private CAs, name it in JAVA_HOME."
+OTHER_JAVA = (
+    "Can't tell which Java the command starts. If its cacerts has private CAs, set JAVA_HOME to that Java."
+)
 _OURS = re.compile(rf"\s*{STORE}('[^']*{COPY}'|\S*{COPY})")  # from an earlier start
 _HOME = re.compile(r"""([^\s"'=:]+)["']?/bin/java\b|\bJAVA_HOME=["']?([^\s"';]+)""")
 _DEFAULT_STORES = [f"{jre}lib/security/{name}" for jre in ("", "jre/") for name in ("jssecacerts", "cacerts")]

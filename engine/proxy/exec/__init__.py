@@ -43,9 +43,12 @@ def call(relay: int, order: proxy.Order) -> proxy.Answer:
     except ConnectionError:
         pass
     except (OSError, ValueError):
-        raise Unreachable(f"The relay of exec, pid {relay}, is not responding.") from None
+        raise Unreachable(f"The `chaosboard exec` relay (pid {relay}) is not responding.") from None
     if answer is None:
-        raise proxy.Gone(f"The relay of exec, pid {relay}, takes no orders.", "Run chaosboard as its user.")
+        raise proxy.Gone(
+            f"The `chaosboard exec` relay (pid {relay}) does not accept commands.",
+            "Run chaosboard as the user that runs the service.",
+        )
     if "error" in answer:
         raise EngineError(answer["error"])
     return answer

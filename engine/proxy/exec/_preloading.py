@@ -18,7 +18,7 @@ from engine.host._code import waits
 from engine.proxy.exec import _folders
 
 SWITCH = "CHAOSBOARD_PRELOAD"
-HELP = f"Node.js, Ruby and asyncio also tell a run where their calls wait, unless {SWITCH}=0 is set."
+HELP = f"Node.js, Ruby and asyncio programs also report where their calls wait, unless {SWITCH}=0 is set."
 INSTALLED = Path(__file__).resolve().with_name("_preloads")
 COPIES = Path("/run")  # for root, whose command may change its user. No cleaner removes files here
 _OURS = r"[^\s:]*/(?:proxy/exec/_preloads|chaosboard-preloads-\w+)"

@@ -11,15 +11,16 @@ from engine.proxy.exec import _folders, _preloading
 
 OPTION = "--trust"
 HELP = (
-    f"{OPTION} HOST lets faults decrypt the command's HTTPS calls to this host, or to this host:port.\n"
-    "A client that pins certificates, or has roots of its own, may fail a call to that host during such a fault."
+    f"{OPTION} HOST lets faults decrypt the command's HTTPS calls to this host, or to this host:port.\nA "
+    "client that pins certificates, or has its own root certificates, may fail a call to that host "
+    "during such a fault."
 )
 PREFIX = "chaosboard-trust-"
 CA = b"CHAOSBOARD_CA"  # for Python's preload
 GIVEN = b"CHAOSBOARD_GIVEN_"  # in front of the name of a variable: the value that the user gave it
 NO_PRELOAD = (
-    "Python may load no preload here, so requests and boto3 won't trust chaosboard's CA. "
-    "Set REQUESTS_CA_BUNDLE to your roots, unless the application sets Session.verify."
+    "Python may skip chaosboard's startup hook here, so requests and boto3 won't trust chaosboard's CA. "
+    "Set REQUESTS_CA_BUNDLE to your root certificates, unless the application sets Session.verify."
 )
 
 

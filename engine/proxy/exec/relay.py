@@ -197,7 +197,9 @@ class Relay(Link):
         try:
             return marks.answer(self._loop, self, json.loads(line))
         except (ValueError, KeyError, TypeError, AttributeError) as error:
-            return {"error": f"This exec does not understand the order: {error!r}. Restart the service."}
+            return {
+                "error": f"The `chaosboard exec` relay does not understand the command: {error!r}. Restart the service."
+            }
 
 
 class _OwnUser(socket.socket):

@@ -24,7 +24,7 @@ from engine.proxy._trust import Grant
 from engine.proxy.exec import _folders, _preloading, _trusting, relay
 from engine.proxy.loop import Loop
 
-HELP = "Runs the command so that faults with `to` reach its outgoing calls, without root."
+HELP = "Runs the command so that chaosboard can inject faults into its outgoing calls without root."
 BAD_INPUT, CANNOT_RUN, NOT_FOUND = 3, 126, 127
 PASSED_ON = frozenset(
     signal.Signals[f"SIG{name}"]

@@ -26,15 +26,21 @@ class LeaderRequest:
     """The request that each node gets, and how its response shows the leader."""
 
     request: str = param(help="Method and path, as in GET /status.")
-    when: str = param("", help="JSON path or condition that is true on the leader, as in state == 'Leader'.")
+    when: str = param(
+        "", help="JSON path or condition that is true on the leader, for example state == 'Leader'."
+    )
     status: int | None = param(None, help="Status that only the leader returns.", least=200, most=599)
     id: str = param("", help="JSON path of the leader's ID or address.")
     own_id: str = param("", help="JSON path of the node's own ID. Default: its name or address.")
     term: str = param("", help="JSON path of the election term, if there is one.")
     port: int | None = param(None, help="Port of the request. Default: the node's port.", least=1, most=65535)
-    every: float = param(0.2, unit="duration", help="Interval during a run.", least=0.02, most=5)
+    every: float = param(
+        0.2, unit="duration", help="How often to send this request during a run.", least=0.02, most=5
+    )
     overlap: float = param(
-        10.0, unit="duration", help="Without a term: how long a deposed leader may still claim the role."
+        10.0,
+        unit="duration",
+        help="How long a former leader may still claim to be the leader. Used only if there is no election term.",
     )
 
     def __post_init__(self) -> None:
@@ -44,9 +50,13 @@ class LeaderRequest:
             raise BadParameter("request", "Write GET or POST and a path, as in GET /status.")
         object.__setattr__(self, "request", sealed_request(request))
         if sum(map(bool, (self.when, self.status, self.id))) != 1:
-            raise BadParameter("when", "Set exactly one of when, status and id, to recognize the leader.")
+            raise BadParameter(
+                "when", "Set exactly one of `when`, `status` and `id` to recognize the leader."
+            )
         if self.own_id and not self.id:
-            raise BadParameter("own_id", "Only id is compared with own_id. Set id, or remove own_id.")
+            raise BadParameter(
+                "own_id", "`own_id` works only together with `id`. Set `id`, or remove `own_id`."
+            )
         _check_paths(self, "when", "id", "own_id", "term")
 
 
@@ -60,28 +70,33 @@ class DataRequests:
     headers: Json = param({}, help="Request headers, for example {Content-Type: application/json}.")
     value: str = param("", help="JSON path of the value, as in items.0.value. Default: the whole body.")
     version: str = param("", help="JSON path of the version, or a header as in header:ETag.")
-    missing: Statuses = param(["404"], unit="names", help="Status codes of a read of a missing key.")
+    missing: Statuses = param(["404"], unit="names", help="Status codes that mean the key does not exist.")
     fails: Statuses = param(
         ["307", "308", "400", "401", "403", "404", "405", "412", "413", "421", "422", "429"],
         unit="names",
-        help="Status codes of a write that did not happen. Others but 2xx count as unknown.",
+        help="Status codes that mean the write did not happen. Any other non-2xx status counts as an unknown outcome.",
     )
     remove: str = param(
-        "", help="Request that deletes a {key}, or all with a {prefix}. Default: keys are kept."
+        "", help="Request that deletes a {key}, or all keys with a {prefix}. Default: keys are kept."
     )
     encoding: str | None = param(None, choices=("base64",), help="Encoding of the values in responses.")
-    acknowledged: str = param("", help="JSON condition of a successful write. Default: any 2xx status.")
+    acknowledged: str = param(
+        "", help="JSON condition that is true if a write succeeded. Default: any 2xx status."
+    )
     cas: str = param("", help="Request that writes only if the key has the {version} or the {old} value.")
     cas_header: str = param("", help="Header of a compare-and-set, as in If-Match: {version}.")
-    swapped: str = param("", help="JSON condition of a compare-and-set that wrote. Default: any but false.")
+    swapped: str = param(
+        "",
+        help="JSON condition that is true if a compare-and-set succeeded. Default: any response except false.",
+    )
     mismatch: Statuses = param(
         ["409", "412"], unit="names", help="Status codes of a refused compare-and-set."
     )
     add: str = param("", help="Request that adds a {value} to the set {key}. Default: one key per value.")
     list: str = param("", help="Request that lists the keys with a {prefix}, or the values of the set {key}.")
     items: str = param("", help="JSON path of that list. Default: the whole body.")
-    local_read: str = param("", help="A read that the node answers from its own copy.")
-    local_list: str = param("", help="A list that the node answers from its own copy.")
+    local_read: str = param("", help="A read request that the node answers from its own copy of the data.")
+    local_list: str = param("", help="A list request that the node answers from its own copy of the data.")
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "headers", sealed_headers(self.headers))
@@ -93,11 +108,15 @@ class DataRequests:
         if self.cas_header and not re.fullmatch(r"[\w-]+: *[ -~]+", self.cas_header, re.ASCII):
             raise BadParameter("cas_header", "Write a name and a value, as in If-Match: {version}.")
         if self.cas and not self.uses("cas", "version", "old"):
-            raise BadParameter("cas", "Name the {version} or the {old} value here, or in cas_header.")
+            raise BadParameter("cas", "Use the placeholder {version} or {old} here, or in cas_header.")
         if self.uses("cas", "version") and not self.version:
-            raise BadParameter("version", "The cas request needs it. Enter a JSON path, or header:ETag.")
+            raise BadParameter(
+                "version", "The cas request needs this field. Enter a JSON path, or header:ETag."
+            )
         if self.add and not self.list:
-            raise BadParameter("list", "The add request needs it. Enter the request that reads the set.")
+            raise BadParameter(
+                "list", "The add request needs this field. Enter the request that reads the set."
+            )
         _check_paths(self, "acknowledged", "swapped", "items")
 
     def parts(self, name: str) -> tuple[str, str, str]:

@@ -16,7 +16,10 @@ def kafka_cluster(nodes: Sequence[Node]) -> cluster.Cluster:
             f"sasl_mechanism: {mechanism} is not supported.", f"Use one of {', '.join(broker.MECHANISMS)}."
         )
     if connection.token:
-        raise Refused("A token can't log in to Kafka.", "Enter user and password, or a client certificate.")
+        raise Refused(
+            "Logging in to Kafka with a token is not supported.",
+            "Enter user and password, or a client certificate.",
+        )
     settings = broker.Settings(
         connection.context(), *connection.login(), (mechanism,) if mechanism else broker.MECHANISMS
     )

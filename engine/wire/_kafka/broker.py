@@ -25,8 +25,8 @@ from engine.wire.dial import open_connection
 
 MECHANISMS = ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")  # of SASL, the strongest first
 MAX_ANSWER = 128 << 20  # bytes; text and TLS alerts read as a larger size
-NOT_KAFKA = "not the answer of a Kafka broker"
-CONTROLLER = "it is the port of a KRaft controller; use that of the broker's listener for clients"
+NOT_KAFKA = "not a response from a Kafka broker"
+CONTROLLER = "it is the port of a KRaft controller; use the port of the broker's client listener"
 WANTS_SASL = Diagnosis("it wants a SASL login; fill in user and password in the service's connection", "user")
 NO_SASL = Diagnosis("this listener has no SASL; remove the user from the service's connection", "options")
 OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED, BAD_TIMESTAMP = 1, 3, 6, 29, 32

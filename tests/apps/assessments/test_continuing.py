@@ -104,7 +104,7 @@ def test_a_refusal_leaves_the_assessment_as_it_was(shop) -> None:
     viewer = client_of(factories.user("vera", "viewer"))
     assert viewer.post(f"{assessment.get_absolute_url()}continue/").status_code == 403
     services.begin(shop, CACHE_DOWN, by="ada")
-    with pytest.raises(Refused, match="is not over"):
+    with pytest.raises(Refused, match="is still active"):
         services.run_remaining(assessment, "ada")
     assert Assessment.objects.values().get(pk=assessment.pk) == before
 
@@ -117,7 +117,7 @@ def test_the_remaining_steps_need_a_role_for_each_of_their_services(shop) -> Non
     teams.set_role(bert := factories.user("bert", None), Role.OPERATOR, blue)
     client, address = client_of(bert), f"/api/v1/assessments/{assessment.pk}"
     shown = client.post(f"{assessment.get_absolute_url()}continue/", follow=True).text
-    assert "you lack the role Operator" in shown
+    assert "you don't have the role Operator" in shown
     assert "ledger" not in shown + client.get(address).text + client.get(f"{address}/plan").text
     assert Assessment.objects.get().state == "done"
 

@@ -86,7 +86,7 @@ def test_the_board_ticks_on_between_two_runs(shop: Target) -> None:
 
 def test_a_stop_ends_its_run_and_a_resume_keeps_what_was_answered(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), runs=1)
-    with pytest.raises(Refused, match=f"Assessment {assessment.pk} of shop is not over"):
+    with pytest.raises(Refused, match=f"Assessment {assessment.pk} of shop is still active"):
         services.begin(shop, by="bob")
     run = current(assessment)
     services.stop(assessment, "bob")
@@ -184,7 +184,7 @@ def test_a_restart_is_made_only_where_a_person_asks_for_it(shop: Target) -> None
     ]
     assert not assessment.restart
     assert Entry.objects.get(action="restarted").by == "bob"
-    with pytest.raises(Refused, match="does not wait for a restart"):
+    with pytest.raises(Refused, match="is not waiting for a restart"):
         services.restart(assessment, "bob")
 
 
@@ -193,7 +193,7 @@ def test_no_run_begins_beside_another_one_on_the_application(shop: Target) -> No
     assessment = services.begin(shop, CACHE_DOWN, by="ada")
     services.tick()
     assert (state_of(assessment), steps(assessment)) == (
-        ("running", f"Waits for the end of run {other.pk}."),
+        ("running", f"Waiting for run {other.pk} to end."),
         [],
     )
     runs.abort(other, "bob")

@@ -55,7 +55,7 @@ def test_a_guard_rail_that_is_set_later_stops_it(shop: Target) -> None:
     assessment = services.begin(shop, DOWN, by="ada")
     guard(shop, allowed_faults=["pause"])
     assert (perform(assessment).state, Run.objects.count()) == ("stopped", 1)
-    assert assessment.reason.startswith("The plan no longer fits. Environment default doesn't allow reset.")
+    assert assessment.reason.startswith("The plan is out of date. Environment default doesn't allow reset.")
 
 
 def test_no_fault_hits_another_environment(shop: Target) -> None:

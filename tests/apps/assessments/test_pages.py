@@ -57,7 +57,7 @@ def test_the_plan_says_what_it_kills_and_starts_only_the_selected_steps(admin_cl
     assert changed.context["duration"] < shown.context["duration"]
     refused = admin_client.post(address, {**form, "step": []})
     assert (refused.status_code, refused.context["error"]) == (400, "Select at least one step.")
-    assert "no service, question or step" in text(admin_client, f"{address}?only=nothing")
+    assert "not a service, question or step" in text(admin_client, f"{address}?only=nothing")
 
     started = admin_client.post(address, {**form, "step": [CACHE, "db"]})  # which is also a service's name
     assert started.url == Assessment.objects.get().get_absolute_url()
@@ -199,9 +199,9 @@ def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding
 @pytest.mark.parametrize(
     ("order", "peak", "title"),
     [
-        ((0, 0), 16, "Calls for each request"),
-        ((None, 0), 16, "Calls for each request"),
-        ((None, None), 8, "Calls for each request, mean of 2 journeys"),
+        ((0, 0), 16, "Calls per request"),
+        ((None, 0), 16, "Calls per request"),
+        ((None, None), 8, "Calls per request, mean of 2 journeys"),
     ],
 )
 def test_the_chart_of_a_retry_storm_has_its_figure_or_says_what_it_counts(entry, order, peak, title) -> None:

@@ -85,7 +85,7 @@ def test_another_team_gets_the_finding_without_what_it_quotes(row: Finding) -> N
     blue = viewer("blue")
     assert telling(blue, addresses) == []
     shown = blue.get(f"/api/v1/findings/{row.pk}").json()
-    assert shown["missing"] == "Only the team of the service sees its logs and code."
+    assert shown["missing"] == "Only the team that owns the service can see its logs and code."
     assert shown["fix"].startswith("Make hidden-service-")
     assert viewer("red").get(row.get_absolute_url()).status_code == 404
 

@@ -53,7 +53,7 @@ def test_a_failed_build_shows_its_cause(admin_client: Client, monkeypatch: pytes
     for accept in ("*/*", "text/html"):
         page = admin_client.get("/docs/", headers={"Accept": accept})
         assert page.status_code == 404
-        assert "Installing it failed: no space left. Run <code>make docs</code>" in page.text
+        assert "The installation failed: no space left. Run <code>make docs</code>" in page.text
 
 
 def test_the_search_knows_the_pages_before_they_are_built() -> None:

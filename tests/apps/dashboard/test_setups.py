@@ -124,7 +124,7 @@ def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(application:
     page = find(client, application.address).url
     Setup.objects.update(heard_at=timezone.now() - 2 * LOST_AFTER)
     _setups.perform(Setup.objects.get().pk)
-    assert "No worker took the job" in client.get(page).text
+    assert "No worker picked up the job" in client.get(page).text
     assert not Journey.objects.exists()
 
 

@@ -57,7 +57,7 @@ def test_an_uploaded_file_of_chaos_toolkit_fills_the_editor_and_is_saved_from_th
 def test_a_pasted_file_that_fits_no_service_asks_for_one_and_lists_what_is_left_out(ada: Client) -> None:
     make_target("web", "http")
     answer = ada.post(IMPORT, {"text": TWO_PROBES})
-    assert (answer.status_code, "No service fits the file" in answer.content.decode()) == (400, True)
+    assert (answer.status_code, "No service matches the file" in answer.content.decode()) == (400, True)
     page = ada.post(IMPORT, {"text": TWO_PROBES, "target": "web"}).content.decode()
     assert "listener isn&#x27;t an HTTP probe" in page
     assert "nginx isn&#x27;t a node of web" in page

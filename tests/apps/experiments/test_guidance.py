@@ -37,7 +37,7 @@ def test_faults_are_grouped_by_title_and_workloads_are_described(ada: Client) ->
         ({"step-0-for": "3s", "expect_impact": "down"}, "limit of 5 s"),
         ({"step-0-for": "3s", "expect_availability_during_faults": "90%"}, ""),
         ({"step-0-for": "3s", "expect_availability": "0%"}, "limit of 5 s"),
-        ({"expect_users_recover_within": ""}, "Set a recovery time"),
+        ({"expect_users_recover_within": ""}, "Set a recovery limit"),
         ({"expect_users_recover_within": "", "expect_users_recover_after_rollback": "5s"}, ""),
     ],
 )

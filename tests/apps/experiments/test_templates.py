@@ -56,7 +56,7 @@ def test_an_earlier_experiment_that_lacks_a_promised_limit_is_not_started(
 def test_a_dependent_behind_a_tcp_balancer_counts(orders: Target) -> None:
     balancer = make_target("balancer", kind="tcp")
     balancer.depends_on.add(orders)
-    assert why_not("node-paused", orders).startswith("Checks of balancer only connect.")
+    assert why_not("node-paused", orders).startswith("The health checks of balancer only open a connection.")
     make_target("shop").depends_on.add(balancer)
     assert not why_not("node-paused", orders)
 
@@ -175,7 +175,7 @@ def test_the_journeys_of_a_service_make_templates_fit_its_neighbors(orders: Targ
     for target in (api, worker, orders):
         target.nodes.update(control="process", control_params={"pid": victim.pid})
     orders.needed_by.add(api, worker)
-    assert why_not("worker-killed", api).startswith("Needs a journey with an effect.")
+    assert why_not("worker-killed", api).startswith("Needs a journey with a data check.")
     register([{**front.to_engine().to_dict(), "depends_on": ["api"], "journeys": [ORDER]}])
     for page in (api, worker):
         made = offers._named("worker-killed", page, rehearse=False)

@@ -69,7 +69,7 @@ def test_a_line_that_is_no_event_is_named() -> None:
 
 def test_rules_that_do_not_fit_are_told_and_others_may_be_chosen(sent: list[int]) -> None:
     history = judged(spec="queue")
-    assert "'read' is no operation of queue" in history.error
+    assert "'read' is not an operation of queue" in history.error
     services.again(history, spec="register", limit=5)
     history.refresh_from_db()
     assert (history.state, history.spec, history.limit, history.error) == ("waiting", "register", 5, "")

@@ -33,7 +33,7 @@ def test_a_password_is_stored_sealed(shop: Target) -> None:
     [
         ({}, "name: Journey “order” already exists"),
         ({"monitor": "1s"}, "monitor: Enter an interval"),
-        ({"service": "other"}, "service: The journey is stored with shop"),
+        ({"service": "other"}, "service: The journey already belongs to shop"),
         (with_effect(service="db", sql="select 1"), "effects.0.service: Unknown service “db”"),
         (with_effect(command=["cat", "mails"]), "effects.0.command: “cat” is not in CHAOSBOARD_COMMANDS"),
     ],

@@ -123,7 +123,7 @@ def test_a_mark_is_set_where_the_target_or_the_experiment_changed() -> None:
     assert [(m.run, m.text) for m in trend.marks(points)] == [
         (3, "1.1"),
         (4, "experiment v2"),
-        (5, "the service as registered changed"),
+        (5, "the service's settings changed"),
     ]
     assert [(g["text"], g["summary"].runs) for g in trend.by_version(points[:4])] == [
         ("experiment v2", 1),

@@ -95,7 +95,7 @@ def test_a_person_closes_what_could_not_be_read_back(
     assert undo.heal(state, record.id, patience=0.0).state == "unverified"
     assert "Mark as resolved" in browser.get("/faults/").content.decode()
     closed = browser.post(f"/faults/{record.id}/acknowledge/", follow=True).content.decode()
-    assert "ada looked at it and answers for it" in closed
+    assert "ada checked it and marked it" in closed
     assert ">Resolved manually</span>" in closed
     assert undo.records(state) == []
 

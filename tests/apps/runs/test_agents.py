@@ -244,7 +244,7 @@ def test_the_warden_of_this_host_says_that_only_the_board_reaches_it(
     command = [sys.executable, "-m", "engine", "heal", "--all", "--state", str(state)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 1
-    assert "Unverified, The agent of far-away needs a board." in done.stdout
+    assert "Unverified, The agent of far-away can only be used from the dashboard." in done.stdout
     assert undo.heal(state, record.id).state == "clean"
 
 

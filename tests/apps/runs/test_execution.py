@@ -335,7 +335,7 @@ def test_a_worker_is_told_that_its_clock_is_wrong(monkeypatch) -> None:
         return result()
 
     services.execute(factories.run().pk, perform=perform)
-    assert "is 8.0 s behind that of the database" in told[0].text
+    assert "is 8.0 s behind the database's clock" in told[0].text
 
 
 def test_a_run_that_beats_is_left_alone() -> None:

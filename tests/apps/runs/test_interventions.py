@@ -50,7 +50,7 @@ def test_a_run_that_does_not_go_on_takes_no_orders(client, person) -> None:
     client.force_login(person())
     answer = client.post(f"/runs/{run.pk}/note/", {"text": "seen"}, headers={"Accept": "text/plain"})
     assert (answer.status_code, Intervention.objects.count()) == (400, 0)
-    assert "need an active run" in answer.text
+    assert "while it is active" in answer.text
 
 
 def test_the_page_orders_in_the_name_of_who_is_signed_in(client, person) -> None:

@@ -50,7 +50,9 @@ def test_of_two_stored_services_the_first_keeps_the_process_and_no_other_reads_i
     run, recorded = paused(own)  # which watches the second one
     assert ("ledger of search" in recorded, "ledger of billing" in recorded) == (True, False)
     missing = [row["missing"] for row in run.result["measurements"]["logs"] if row["service"] == "borrowed"]
-    assert missing == ["one is also a node of another team. Correct the node, or ask an administrator."]
+    assert missing == [
+        "one also belongs to another team's service. Correct the node, or ask an administrator."
+    ]
 
     run, recorded = paused(first)
     assert (run.injections.count(), "ledger of billing" in recorded) == (1, True)

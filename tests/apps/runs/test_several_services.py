@@ -115,7 +115,7 @@ def test_no_fault_reaches_another_environment(both: Experiment, ledger: Target) 
 
 
 def test_a_service_that_takes_the_name_gets_no_fault(both: Experiment, ledger: Target) -> None:
-    with pytest.raises(Refused, match="gets a fault in “both”"):
+    with pytest.raises(Refused, match="“both” injects a fault into"):
         delete_target(ledger)
     Target.objects.filter(pk=ledger.pk).update(name="books")
     factories.target("ledger")

@@ -74,7 +74,7 @@ def test_the_run_of_a_host_that_is_off_ends_after_a_minute(elsewhere: Run, clien
     assert "Injected by another host" in page
     assert "Roll back now" not in page
     closed = client.post("/faults/r1/acknowledge/", follow=True).content.decode()
-    assert "ada looked at it" in closed
+    assert "ada checked it" in closed
     assert "No active faults" in closed
 
 

@@ -91,7 +91,7 @@ def test_the_last_known_periods_stay_while_a_calendar_can_not_be_read(
     later = timezone.now() + calendars.INTERVAL
     assert calendars.read_due(later) == 1
     assert calendars.read_due(later) == 0
-    assert "Status 404. The last known periods stay in force." in ada.get("/schedules/").content.decode()
+    assert "Status 404. The last known freeze periods still apply." in ada.get("/schedules/").content.decode()
     assert not Notice.objects.exists()
     calendars.read_due(later + calendars.MAX_SILENCE)
     calendars.read_due(later + 2 * calendars.MAX_SILENCE)

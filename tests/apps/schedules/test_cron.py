@@ -210,8 +210,8 @@ def test_parts_of_the_day_and_ranges_mean_what_people_mean(typed: str, line: str
 @pytest.mark.parametrize(
     ("typed", "says"),
     [
-        ("every 3rd month", "Can't count “3rd month”"),
-        ("every 2nd night at 11", "Can't count “2nd night”"),
+        ("every 3rd month", "Can't turn “3rd month”"),
+        ("every 2nd night at 11", "Can't turn “2nd night”"),
         ("every 2nd week", "Can't read “2nd week”"),
         ("every other day", "Can't read “other day”"),
         ("daily except sunday at 9", "Can't read “daily except sunday”"),

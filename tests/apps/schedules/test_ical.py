@@ -161,5 +161,5 @@ def test_all_periods_are_stored_and_people_hear_what_is_left_out(
     server.text = calendar(*events, f"SUMMARY:Audit {start}")
     assert calendars.read_due(timezone.now() + calendars.INTERVAL) == 1
     assert Freeze.objects.count() == 600
-    assert "Left out for lack of a duration: “Audit”." in ada.get("/schedules/").content.decode()
+    assert "Left out because the duration is missing: “Audit”." in ada.get("/schedules/").content.decode()
     assert Notice.objects.get().title == "Freeze calendar has events left out: Company"

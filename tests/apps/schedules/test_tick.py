@@ -220,7 +220,9 @@ def test_a_random_delay_is_the_same_for_all_schedulers_and_starts_each_slot_once
 
 
 def test_a_delay_longer_than_the_time_between_two_runs_is_refused(dies: Experiment) -> None:
-    with pytest.raises(BadInput, match="Use less than the time between two runs, 1 h"):
+    with pytest.raises(
+        BadInput, match="The delay must be shorter than the time between two runs, which is 1 h"
+    ):
         services.save_schedule({"experiment": dies, "cron": "0 * * * *", "delay": "1h"}, by="ada")
 
 
@@ -228,7 +230,7 @@ def test_no_run_starts_while_the_service_has_an_incident(dies: Experiment) -> No
     hourly = schedule(dies)
     incident = Incident.objects.create(target=dies.target, status="bad", began_at=NOON, seen_at=NOON)
     services.tick(NOON)
-    assert hourly.slots.get().reason == f"{dies.target} has an incident since 12:00 UTC."
+    assert hourly.slots.get().reason == f"{dies.target} has had an open incident since 12:00 UTC."
     Incident.objects.filter(pk=incident.pk).update(ended_at=NOON)
     services.tick(NOON + HOUR)
     assert states(hourly) == ["skipped", "started"]

@@ -60,7 +60,7 @@ def test_the_fewest_faults_that_fail_are_found_and_become_the_experiment(
         "orders-n2",
     }
     page = admin_client.get(search.experiment.get_absolute_url()).content.decode()
-    assert "The fewest faults that fail" in page
+    assert "The smallest set of faults that causes a failure" in page
     assert "every 3s" not in page
     told = admin_client.get(f"/api/v1/searches/{search.pk}").json()
     assert told["weakest"].count("kill") == 2

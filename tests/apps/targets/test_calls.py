@@ -98,7 +98,7 @@ def test_nothing_is_told_of_another_teams_service_or_of_its_calls(shop: Target) 
     )
     assert "shop calls a service of another team" in plan
     assert not [word for word in ("ratings", "secret.invalid", "127.0.0.1:1<") if word in offers + plan]
-    assert "no longer offered" in add(client, shop, "ratings").text
+    assert "no longer in the list of suggestions" in add(client, shop, "ratings").text
     add(client, shop, "app")
     assert (arrows(), Target._base_manager.get(name="app").team) == ({("shop", "app")}, blue)
 

@@ -134,7 +134,7 @@ def test_an_empty_form_is_answered_in_words(admin_client):
 def test_a_form_of_10_mb_is_answered_in_words(admin_client):
     response = admin_client.post(reverse("targets:add"), form(description="x" * 10_000_000))
     assert response.status_code == 413
-    assert "chaosboard takes 1 MB at most" in said(response)
+    assert "the limit is 1 MB" in said(response)
 
 
 def test_silence_is_refused_until_told_otherwise(admin_client, silent):

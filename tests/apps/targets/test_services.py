@@ -135,7 +135,7 @@ def test_a_server_of_another_type_is_not_called_silent(server: WebServer):
     ("status", "headers", "answer"),
     [
         (500, {}, "status 500"),
-        (200, {"Content-Length": "many"}, "not an HTTP answer: Content-Length is not a number"),
+        (200, {"Content-Length": "many"}, "not an HTTP response: Content-Length is not a number"),
     ],
 )
 def test_a_server_with_a_wrong_answer_is_not_called_silent(server: WebServer, status, headers, answer):

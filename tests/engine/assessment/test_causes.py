@@ -112,7 +112,7 @@ def test_work_that_a_full_disk_stops_gets_a_fix_for_writes(log: str, kind: str) 
     )
     run = changed(run, measurements={**run.result.measurements, "logs": logged(log)})
     (found,) = report(plan, [run, replace(run, run="2")]).defects
-    assert (found.kind, found.fix.startswith("Make api go on after a failed write")) == (kind, True)
+    assert (found.kind, found.fix.startswith("Make api continue after a failed write")) == (kind, True)
     assert found.text.endswith("after the disk of api had room again.")
 
 
@@ -126,7 +126,7 @@ def test_a_thread_that_ended_without_any_effect_to_watch_is_not_tested() -> None
     run = changed(tried(plan, "api -> db#down", {}, "1"), measurements={"logs": logged(THREAD)})
     found = report(replace(plan, journeys=tuple(replace(j, effects=()) for j in plan.journeys)), [run])
     assert states(found)["background-stopped"] != "clear"
-    assert any("no effect shows whether its work goes on" in gap.reason for gap in found.not_tested)
+    assert any("no data check shows whether its work continues" in gap.reason for gap in found.not_tested)
 
 
 def test_a_thread_for_each_request_that_keeps_failing_is_no_loop() -> None:
@@ -185,7 +185,7 @@ def after_slow_start(error: str, answers_at: float = 29.0, kind: str = "postgres
         ("redis.exceptions.NoScriptError: No matching script. Please use EVAL.", "load its script again"),
         ("redis.exceptions.ResponseError: NOGROUP No such key 'jobs'", "consumer group"),
         ('psycopg.errors.InvalidSqlStatementName: prepared statement "a" does not exist', "prepare its"),
-        ('psycopg.errors.UndefinedTable: relation "cart" does not exist', "create again"),
+        ('psycopg.errors.UndefinedTable: relation "cart" does not exist', "re-create"),
         ("redis.exceptions.ReadOnlyError: You can't write against a read only replica.", "leader"),
         ("OSError: closed", "open new ones"),
     ],

@@ -119,7 +119,8 @@ def test_after_a_failed_start_no_step_and_no_restart_ends_that_service_again() -
     assert not [key for key in keys[9:] if key in (RESTART, "api") or "node-killed" in key]
     assert course.next_action(plan, tries[:7]).text.endswith(f"{failed.text} Restart api.")
     assert (
-        left_out(plan, tries)["api node-killed"] == f"{failed.text} So no further fault ends a node of api."
+        left_out(plan, tries)["api node-killed"]
+        == f"{failed.text} The assessment will not kill or stop any more nodes of api."
     )
 
 

@@ -48,7 +48,7 @@ def test_a_quick_plan_fits_into_three_minutes_and_says_what_it_leaves_out():
     in_order = [(turn.step.key, name) for turn in _order.turns(full.steps) for name in turn.questions]
     asked = {(step.whole, name) for step in quick.steps for name in step.asked}
     assert asked == set(list(dict.fromkeys(in_order))[: len(asked)])
-    assert quick.not_tested[-1].reason == "A quick assessment ends before these faults."
+    assert quick.not_tested[-1].reason == "A quick assessment does not include these faults."
     with pytest.raises(BadInput, match="Choose one of the two"):
         planned(Options(quick=True, tipping_point=True))
 

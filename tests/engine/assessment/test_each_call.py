@@ -63,7 +63,7 @@ def test_without_an_effect_a_retry_must_be_accepted_if_a_write_never_arrived():
 def test_tries_that_disagree_are_neither_a_finding_nor_clear():
     whole = report(PLAN, [traced_run(PLAN, {LOST: [TWICE, TWICE, {}]})])
     assert not whole.findings
-    assert "Only some tries showed duplicate-effect, on POST /charges" in [
+    assert "Only some attempts showed duplicate-effect, on POST /charges" in [
         gap.reason for gap in whole.not_tested
     ]
     assert not any(

@@ -42,7 +42,7 @@ def findings(asked, taken):
 def test_an_exit_at_the_start_is_only_start_order_although_the_rollback_revives_the_node():
     (found,) = findings(START, Taken(failing=BOTH, calls=16, exits=[EXIT], restart=ABANDONED))
     assert found.key == "start-order:api:cache"
-    assert found.text.endswith("it exited with status 1 at its start, and nothing started it again.")
+    assert found.text.endswith("it exited with status 1 at startup, and nothing started it again.")
     assert found.evidence[0].text == "n1 exited with status 1"
 
 

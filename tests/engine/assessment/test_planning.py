@@ -73,8 +73,13 @@ def test_exactly_the_steps_that_end_or_change_something_say_so() -> None:
 
 def test_what_is_not_tested_has_a_reason_and_a_remedy() -> None:
     why = reasons(usual())
-    assert why["db db locked"] == "No table of db is known to lock. Add an effect with `sql`."
-    assert why["pay pay node-killed"].startswith("pay has no driver. Give its nodes a driver")
+    assert (
+        why["db db locked"]
+        == "chaosboard doesn't know which table of db to lock. Add a data check with `sql`."
+    )
+    assert why["pay pay node-killed"].startswith(
+        "pay has no driver. If you manage this service, choose a driver"
+    )
     assert "only into HTTP and gRPC" in why["api db errors"]
 
 
@@ -89,7 +94,7 @@ def test_without_a_way_to_the_calls_the_dependency_itself_gets_the_fault() -> No
 
 def test_calls_of_processes_that_are_not_seen_count_as_out_of_reach(monkeypatch: pytest.MonkeyPatch) -> None:
     def unseen(*_: object) -> None:
-        raise Unreachable("No process of api1 is seen on this host.")
+        raise Unreachable("No process of api1 was found on this host.")
 
     monkeypatch.setattr(Step, "rehearse", unseen)
     plan = planning.plan(replace(shop()["api"], depends_on=("db",)), [shop()["db"]])
@@ -106,8 +111,8 @@ def test_without_journeys_the_health_check_judges_and_the_plan_says_so() -> None
     }
     why = reasons(plan)
     assert "Add a journey" in why["api api "]
-    assert "with an effect" in why["api db lost-response"]
-    assert why["api ghost "].startswith("ghost is no known service.")
+    assert "with a data check" in why["api db lost-response"]
+    assert why["api ghost "].startswith("ghost is not a known service.")
 
 
 def test_a_host_and_port_is_a_dependency_too() -> None:

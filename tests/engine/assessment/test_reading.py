@@ -153,8 +153,8 @@ def test_what_only_looks_like_a_weakness_is_no_finding(changes: Changes) -> None
             {"api -> db#hanging": Taken(33, BOTH, timeout=2.0, waiting=32.8, users_wait=False)},
             "Timeout: calls to db stayed open, but users waited at most 2.00 s",
         ),
-        ({"api -> payments#lost-response": Taken(2)}, "Duplicates: the fault met 10 of the 20 requests"),
-        ({"api -> db#lost-response": Taken(6)}, "Duplicates: the fault met 30 of the 50 requests"),
+        ({"api -> payments#lost-response": Taken(2)}, "Duplicates: the fault hit 10 of the 20 requests"),
+        ({"api -> db#lost-response": Taken(6)}, "Duplicates: the fault hit 30 of the 50 requests"),
         ({"queue": Taken(5, ORDER)}, "Journeys failed until the node was back after 5.00 s"),
         ({"api -> cache#down": Taken(failing=BOTH, untested="hit 0 calls")}, "The fault had no effect"),
     ],
@@ -365,4 +365,4 @@ def test_an_effect_that_could_not_be_read_leaves_the_assessment_incomplete() -> 
     )
     found = report(plan, [replace(first, result=replace(first.result, journeys=journeys)), *others])
     assert not found.complete
-    assert any("could not be read" in reason for reason in gaps(found))
+    assert any("could not read all the data" in reason for reason in gaps(found))

@@ -159,7 +159,7 @@ def plan_of(optional=("ads",), **journey):
 def test_the_table_of_an_effect_is_locked_and_the_plan_says_whom_that_hits():
     locked = plan_of(effects=[STORED]).step("db#locked")
     assert locked.document["faults"][0]["lock-table"] == {"nodes": "all", "table": '"Shop".orders'}
-    assert locked.warning == "Locks db. The writes of all clients wait meanwhile."
+    assert locked.warning == "Locks db. The writes of all clients are blocked during the fault."
 
 
 def test_replicas_lag_only_for_a_journey_that_reads_its_write():

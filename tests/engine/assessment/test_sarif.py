@@ -67,7 +67,8 @@ def test_a_known_finding_keeps_its_alert_until_a_run_rules_it_out() -> None:
     kept = run_of(report)["results"][1]
     assert kept["level"] == "warning"
     assert (
-        kept["message"]["text"] == "tours waited. Fix: Set one. From the baseline: no run has ruled it out."
+        kept["message"]["text"]
+        == "tours waited. Fix: Set one. This finding is from the baseline, and no run has shown that it is fixed."
     )
 
 

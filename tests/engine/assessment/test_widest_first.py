@@ -120,7 +120,7 @@ def test_one_habit_is_one_finding_with_a_key_for_each_call():
         assert all(f"--verify no-timeout:api:{name}" in written for name in ("payments", "db"))
     assert formats.markdown(found).count("| `no-timeout` |") == 1
     assert NewFindings(PLAN).after([first]) == [
-        "Found no-timeout (high): api waited more than 31 s for db. The same holds for payments."
+        "Found no-timeout (high): api waited more than 31 s for db. The same applies to payments."
     ]
 
 

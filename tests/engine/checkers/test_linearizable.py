@@ -163,7 +163,7 @@ def test_time_that_is_over_is_unknown() -> None:
 
 
 def test_an_operation_of_another_spec_is_named() -> None:
-    with pytest.raises(BadInput, match="operation 0: 'add' is no operation of register"):
+    with pytest.raises(BadInput, match="operation 0: 'add' is not an operation of register"):
         Linearizable("register").check(calls(("add", 1, 1)))
 
 

@@ -178,7 +178,7 @@ def test_an_action_that_takes_too_long_is_ended_and_healed(state: Path, file: Pa
             {"arguments": {"path": "x", "size": "big"}},
             "size of chaosfile.actions.leave must be a whole number",
         ),
-        ({"arguments": {"path": 7}}, "path of chaosfile.actions.leave must be a text, not 7"),
+        ({"arguments": {"path": 7}}, "path of chaosfile.actions.leave must be a string, not 7"),
         ({"arguments": {"path": "x", "size": True}}, "must be a whole number, not True"),
     ],
 )
@@ -211,7 +211,7 @@ def test_what_is_not_allowed_any_more_is_not_rolled_back_and_says_so(
 
 
 def test_a_function_that_ends_its_process_is_told(file: Path) -> None:
-    with pytest.raises(Exception, match=r"end_the_process ended its process without an answer \(7\)"):
+    with pytest.raises(Exception, match=r"end_the_process exited without a result \(7\)"):
         _chaostoolkit.run({"function": "chaosfile.actions.end_the_process", "arguments": {}}, {}, 20)
 
 
@@ -220,7 +220,7 @@ def test_a_function_that_ends_its_process_is_told(file: Path) -> None:
     [
         ({"rollback": "a.b"}, "action: is missing"),
         ({"action": "a.b"}, "rollback: is missing"),
-        ({"action": "a.b", "rollback": ""}, "a fault carries its own undo"),
+        ({"action": "a.b", "rollback": ""}, "every fault needs an action and a rollback"),
         ({"action": "rm -rf /", "rollback": "a.b"}, "write it as module.function"),
         ({"action": "a.b", "rollback": "a.c", "arguments": "seven"}, "must be a mapping"),
     ],

@@ -106,7 +106,7 @@ def test_the_victim_is_named_with_its_image_and_pid(engine: DockerEngine) -> Non
 
 def test_a_container_that_is_not_there_or_does_not_run_is_named(engine: DockerEngine) -> None:
     engine.run("web-1").kill()
-    assert "does not run, it is exited" in driver_of(engine, "web-1").why_not_inject(NODE)
+    assert "is not running: it is exited" in driver_of(engine, "web-1").why_not_inject(NODE)
     assert "has no container web-2" in driver_of(engine, "web-2").why_not_inject(NODE)
     assert driver_of(engine, "web-2").victim(NODE) == ""
     with pytest.raises(Unreachable, match="no container web-2"):
@@ -144,7 +144,7 @@ def test_a_foreign_pause_is_in_the_way(engine: DockerEngine, state: Path) -> Non
     container = engine.run("web-1")
     containers.pause(engine.api, container.id)
     driver = driver_of(engine, "web-1")
-    assert "paused already" in driver.why_not_inject(NODE)
+    assert "already paused" in driver.why_not_inject(NODE)
     for capture in (driver.capture, driver.capture_limits, driver.capture_networks):
         with pytest.raises(Refused, match="docker unpause web-1"):
             capture(NODE)
@@ -337,7 +337,7 @@ def test_an_engine_elsewhere_is_given_no_limit_that_it_could_not_remove(
     monkeypatch.setattr(group_limits, "capture", lambda id: {})
     engine.run("web-1")
     driver = driver_of(engine, "web-1")
-    with pytest.raises(Refused, match="can't remove a limit"):
+    with pytest.raises(Refused, match="can't remove one once it is set"):
         driver.limit(driver.capture_limits(NODE), "mark", 0.1, None)
 
 
@@ -367,9 +367,9 @@ def test_a_throttle_that_would_give_more_is_refused(engine: DockerEngine) -> Non
     container = engine.run("web-1", nano_cpus=500_000_000, mem_limit=64 * MIB)
     driver = driver_of(engine, "web-1")
     captured = driver.capture_limits(NODE)
-    with pytest.raises(Refused, match=r"0\.5 processors already"):
+    with pytest.raises(Refused, match=r"already limited to 0\.5 processors"):
         driver.limit(captured, "mark", 1.0, None)
-    with pytest.raises(Refused, match="64MiB of memory already"):
+    with pytest.raises(Refused, match="already limited to 64MiB of memory"):
         driver.limit(captured, "mark", None, 128 * MIB)
     with pytest.raises(Refused, match="at least 6 MiB"):
         driver.limit(captured, "mark", None, MIB)
@@ -425,7 +425,7 @@ def test_what_could_not_be_put_back_is_not_taken_away(engine: DockerEngine) -> N
     engine.run("guest", network_mode=f"container:{host.id}")
     for name, why in (
         ("bare", "no network of its own"),
-        ("published", "port that its engine chooses"),
+        ("published", "published on a random port"),
         ("host", "shares its network with guest"),
         ("guest", "no network of its own"),
     ):
@@ -556,10 +556,10 @@ def test_a_killed_container_that_was_removed_is_unknown_until_another_runs(
     record = undo.inject(state, undo.prepare(state, "r", "f0", "kill", KillFault(), node, 60))
     container.remove()
     healed = undo.heal(state, record.id, patience=0.1)
-    assert (healed.state, "create it anew" in healed.text) == ("unverified", True)
+    assert (healed.state, "re-create it" in healed.text) == ("unverified", True)
     engine.run("web-1")
     healed = undo.heal(state, record.id, patience=0.1)
-    assert (healed.state, "another one of its name runs" in healed.text) == ("clean", True)
+    assert (healed.state, "another container with the same name is running" in healed.text) == ("clean", True)
 
 
 def test_a_halted_engine_is_told_in_words_and_healed_later(

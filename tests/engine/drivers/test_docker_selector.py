@@ -76,7 +76,7 @@ def test_what_finds_nothing_is_told(pair: CachePair) -> None:
     with pytest.raises(Refused, match="matches nothing"):
         drivers.find(Target.from_dict(nothing))
     for selector in ({"docker": {"port": 1}}, {"ssh": {}}):
-        with pytest.raises(BadInput, match=r"compose project or labels|finds no nodes"):
+        with pytest.raises(BadInput, match=r"compose project or labels|can't find nodes"):
             drivers.find(Target.from_dict({**pair.document, "selector": selector}))
 
 

@@ -157,7 +157,8 @@ def test_a_port_that_keeps_the_host_reachable_is_refused(net: Network, members: 
     until(lambda: networks.listening([part.pid], part.pid) == [6379])
     try:
         with pytest.raises(
-            Refused, match="Port 6379 keeps this host or chaosboard reachable, so it gets no faults"
+            Refused,
+            match="Port 6379 keeps this host or chaosboard reachable, so chaosboard won't inject faults into it",
         ):
             inject(state, members, Partition(nodes=["n1"], ports=["6379"]))
     finally:
@@ -170,7 +171,7 @@ def test_a_link_proxy_and_a_driver_without_processes_refuse_ports_in_words() -> 
     assert drivers.why_not_supported(lonely.nodes[0], Partition().required()) == ""
     why = drivers.why_not_supported(lonely.nodes[0], Filter)
     assert why.startswith(
-        "Can't block single ports of n1, or answer in its place: that needs firewall rules on its host"
+        "Can't block single ports of n1, or reject its traffic: that needs firewall rules on its host"
     )
     document = {
         "name": "x",

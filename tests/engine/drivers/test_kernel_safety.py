@@ -105,7 +105,7 @@ def test_what_the_board_itself_uses_is_spared_by_address_and_refused_as_a_victim
     with pytest.raises(Refused, match="chaosboard uses its port"):
         kernel.capture_packets(three.nodes[0], three.nodes[1:])
     monkeypatch.setenv("DATABASE_URL", "postgres://nowhere.invalid/board")
-    with pytest.raises(Refused, match="chaosboard's own DATABASE_URL, is not known"):
+    with pytest.raises(Refused, match=r"Can't resolve .* from chaosboard's own DATABASE_URL"):
         kernel.capture_packets(three.nodes[0], three.nodes[1:])
 
 
@@ -179,14 +179,14 @@ def test_on_one_host_a_peer_is_cut_off_by_its_address_and_other_services_are_not
 
 
 def test_what_keeps_the_host_and_the_board_reachable_is_spared_and_refused(state: Path) -> None:
-    reachable = "keeps this host or chaosboard reachable, so it gets no faults."
+    reachable = "keeps this host or chaosboard reachable, so chaosboard won't inject faults into it."
     assert scene("spared", state) == [
         "spared: [22, 6379]",
         "all is cut: False but True True",
         "ssh's port: Port 22 is used by PID, not by PID.",
         "the broker's port: Port 6379 is used by PID, not by PID.",
         "sshd: Can't target PID: it keeps this host reachable.",
-        "no port is known: n1 shares its network with others, and listens on no known port.",
+        "no port is known: n1 shares its network with other processes, and listens on no known port.",
         f"the name server: n1 is the name server of this host, which {reachable}",
         f"by port: Port 22 {reachable}",
         "foreign tables are as they were: True",

@@ -82,8 +82,8 @@ def test_a_pod_that_is_not_there_is_told(way: dict[str, Any], why: str, params: 
     ("way", "why"),
     [
         ({"pod": "a", "selector": "b=c"}, "in 2 ways"),
-        ({"workload": "daemonset/x"}, "is no workload"),
-        ({"workload": "web"}, "is no workload"),
+        ({"workload": "daemonset/x"}, "is not a workload"),
+        ({"workload": "web"}, "is not a workload"),
         ({"namespace": ""}, "needs a namespace"),
     ],
 )
@@ -101,7 +101,7 @@ def test_what_must_not_be_hurt_is_refused(
     cluster.add_pod("dns", "kube-system")
     cluster.add_pod("part", labels={"app.kubernetes.io/part-of": "chaosboard"})
     cluster.add_pod("board")
-    assert "keeps the cluster alive" in Kubernetes(
+    assert "is essential to the cluster" in Kubernetes(
         **{**params, "namespace": "kube-system"}, pod="dns"
     ).why_not_inject(NODE)
     assert "part of chaosboard" in Kubernetes(pod="part", **params).why_not_inject(NODE)
@@ -124,7 +124,7 @@ def test_a_pod_that_is_not_ready_is_refused(cluster: Cluster, db: Kubernetes) ->
     assert db.why_not_inject(NODE) == "The pod db-0 is not ready: its container main waits, CrashLoopBackOff."
     cluster.goes = 60
     cluster.delete("pods", "shop", "db-0", {})
-    assert db.why_not_inject(NODE) == "The pod db-0 is being deleted already."
+    assert db.why_not_inject(NODE) == "The pod db-0 is already being deleted."
 
 
 def test_an_api_that_is_away_is_told(server: Server, params: dict[str, Any], tmp_path: Path) -> None:
@@ -157,7 +157,7 @@ def test_a_missing_right_is_named(
     server.denied = {denied}
     where = "" if denied[1] == "nodes" else " in namespace shop"
     assert web.why_not_offered(capability) == (
-        f"the credentials may not {denied[0]} {denied[1]}{where}; grant it by a Role or ClusterRole"
+        f"the credentials may not {denied[0]} {denied[1]}{where}; grant it with a Role or ClusterRole"
     )
     assert f"one: the credentials may not {denied[0]} {denied[1]}" in drivers.why_not_supported(
         in_target(web), capability
@@ -201,7 +201,7 @@ def test_term_leaves_the_pod_its_own_grace(server: Server, cluster: Cluster, db:
     cluster.comes_up = 0
     until(lambda: db.running(NODE, captured).gone)
     assert cluster.get("pods", "shop", "db-0")["metadata"]["uid"] != captured["uid"]
-    with pytest.raises(Refused, match="KILL or TERM, not by SEGV"):
+    with pytest.raises(Refused, match="KILL or TERM, not with SEGV"):
         db.signal(captured, "SEGV")
 
 
@@ -324,7 +324,7 @@ def test_a_pod_that_does_not_go_by_force_is_told(
     cluster.never_ends = {"db-0"}
     captured = db.capture(NODE)
     cluster.patch("pods", "shop", "db-0", {"metadata": {"finalizers": ["somebody/else"]}})
-    with pytest.raises(EngineError, match="did not go, though"):
+    with pytest.raises(EngineError, match="still exists after a forced deletion"):
         db.stop(captured, 0.1)
 
 
@@ -378,7 +378,7 @@ def test_a_disruption_budget_that_forbids_it_is_told(
         web.evict(captured)
     assert len(server.asked("POST", "/eviction")) == 4, "a busy server is asked again"
     server.trouble("POST", "/eviction", times=9, code=429)
-    with pytest.raises(Unreachable, match="Kubernetes says not now to pods"):
+    with pytest.raises(Unreachable, match="Kubernetes temporarily refused the request for pods"):
         web.evict(captured)
 
 
@@ -469,7 +469,7 @@ def test_a_foreign_policy_of_our_name_is_left_alone(cluster: Cluster, db: Kubern
     spec = {"podSelector": {"matchLabels": {"x": "y"}}}
     cluster.create("networkpolicies", "shop", {"metadata": {"name": "chaosboard-m1"}, "spec": spec})
     captured = db.capture_networks(NODE)
-    with pytest.raises(Refused, match="is there, and is not ours"):
+    with pytest.raises(Refused, match="already exists, and chaosboard did not create it"):
         db.isolate(captured, "m1")
     db.rejoin(captured, "m1")
     assert len(cluster.there("networkpolicies")) == 1

@@ -210,7 +210,7 @@ def test_pages_that_grew_too_old_are_read_anew(
     server.expire_pages = 1
     assert len(api.every(PODS)) == 3
     server.expire_pages = 99
-    with pytest.raises(Unreachable, match="grew too old again and again"):
+    with pytest.raises(Unreachable, match="kept expiring"):
         api.every(PODS)
 
 
@@ -236,7 +236,7 @@ def test_a_patch_that_always_comes_too_late_is_told(server: Server, api: Api) ->
         server.cluster.patch("pods", "shop", "one", {"metadata": {"labels": {"n": pod["metadata"]["uid"]}}})
         return {"metadata": {"labels": {"ours": "yes"}}}
 
-    with pytest.raises(Unreachable, match="changed again and again"):
+    with pytest.raises(Unreachable, match="kept changing"):
         api.change(Place("pods", "shop", "one"), edit)
     assert api.change(Place("pods", "shop", "none"), edit) is None
 

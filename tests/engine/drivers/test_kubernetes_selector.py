@@ -95,7 +95,7 @@ def test_zones_are_left_out_where_the_credentials_may_not_read_them(
     server.denied.add(("get", "nodes"))
     assert [node.tags for node in drivers.find(service(params, workload="statefulset/db")).nodes] == [(), ()]
     server.denied.add(("list", "pods"))
-    with pytest.raises(Refused, match=r"may not list pods in namespace shop.*Grant it by a Role"):
+    with pytest.raises(Refused, match=r"may not list pods in namespace shop.*Grant it with a Role"):
         drivers.find(service(params, workload="statefulset/db"))
 
 

@@ -184,5 +184,5 @@ def test_a_lab_that_is_not_up_is_told_and_what_was_disturbed_there_is_gone(
 
 
 def test_a_node_whose_lab_is_not_named_is_bad_input() -> None:
-    with pytest.raises(BadInput, match="which lab it belongs to"):
+    with pytest.raises(BadInput, match="name of the node's lab"):
         build(REGISTRY.get("lab"), {"port": 2379}, "driver")

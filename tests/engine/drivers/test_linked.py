@@ -270,7 +270,7 @@ def test_a_peer_without_doors_is_refused_in_words(state: Path, three: list[Talke
     }
     service = Target.from_dict({"name": "talkers", "nodes": [three[0].node.to_dict(), plain]})
     piece = Partition(nodes=["n1"], between="peers").aim(service, None, random.Random(0)).pieces[0]
-    with pytest.raises(Refused, match="n2 has no doors"):
+    with pytest.raises(Refused, match="n2 has no `doors`"):
         undo.prepare(state, "r", "f", "partition", piece.fault, piece.node, FOR, peers=piece.peers)
 
 

@@ -59,7 +59,10 @@ def test_a_container_is_found_by_the_link_of_its_kubelet(
     docker_engine: DockerEngine, container: Any, links: Path
 ) -> None:
     driver = Pod(pod="web-1", namespace="shop")
-    assert driver.why_not_inject(NODE) == "No container of pod web-1 runs on this host. Did the pod move?"
+    assert (
+        driver.why_not_inject(NODE)
+        == "No container of pod web-1 runs on this host. Check whether the pod moved to another Kubernetes node."
+    )
     for name in ("web-1_shop_main", "web-1_other_main"):
         (links / f"{name}-{'0' * 64}.log").touch()  # of a container that has ended
     (links / f"web-1_shop_main-{container.id}.log").touch()
@@ -71,7 +74,7 @@ def test_a_container_is_found_by_the_link_of_its_kubelet(
     assert Pod(pod="web-1", namespace="shop", container="main").why_not_inject(NODE) == ""
     for other in ({"container": "sidecar"}, {"namespace": "other"}, {"pod": "web"}):
         assert Pod(**{"pod": "web-1", "namespace": "shop", **other}).why_not_inject(NODE)
-    assert "keeps the cluster alive" in Pod(pod="dns", namespace="kube-system").why_not_inject(NODE)
+    assert "is essential to the cluster" in Pod(pod="dns", namespace="kube-system").why_not_inject(NODE)
 
 
 def test_a_sidecar_does_not_stand_in_for_the_application(container: Any, links: Path) -> None:

@@ -251,7 +251,9 @@ def test_the_warden_brings_it_to_its_end_when_all_else_is_dead(pair: Pair, state
 def test_what_cannot_be_done_safely_is_refused_in_words(pair: Pair, state: Path) -> None:
     leader, other = pair.roles()
     node, standby = pair.target.node(leader), pair.target.node(other)
-    with pytest.raises(Refused, match=f"{other} does not lead: it follows the server on port {node.port}"):
+    with pytest.raises(
+        Refused, match=f"{other} is not the leader: it follows the server on port {node.port}"
+    ):
         prepared(state, standby)
     with pytest.raises(Refused, match="Leave out `back`"):
         prepared(state, node, TransferLeader(back=True))
@@ -283,7 +285,7 @@ def test_a_signal_file_of_somebody_else_is_never_overwritten(pair: Pair, state: 
     record = prepared(state, pair.target.node(leader))
     signal_file.touch()
     try:
-        with pytest.raises(Refused, match="not from chaosboard"):
+        with pytest.raises(Refused, match="chaosboard did not create it"):
             undo.inject(state, record)
         assert signal_file.exists()
         assert pair.roles()[0] == leader

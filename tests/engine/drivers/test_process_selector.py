@@ -75,7 +75,7 @@ def test_each_server_is_a_node_and_followed(start: Start, tmp_path: Path, state:
     server.wait()
     found = drivers.find(found)
     assert [node.absent for node in found.nodes] == [True, False]
-    with pytest.raises(Refused, match="No process of this host listens"):
+    with pytest.raises(Refused, match="No process on this host listens"):
         undo.prepare(state, "r", "f0", "kill", Kill(), found.nodes[0], 60)
     start(first)
     assert [node.absent for node in drivers.find(found).nodes] == [False, False]

@@ -268,7 +268,7 @@ def test_the_configuration_of_ssh_names_user_key_and_the_host_in_between(
     monkeypatch.setenv("HOME", str(tmp_path))
     before = {process.pid for process in sshd.connections()}
     params = {"host": "far", "folder": str(sshd.home), "local": {"process": {"port": napper.port}}}
-    assert "does not let" in why(**params)
+    assert "refused the login of" in why(**params)
     until(lambda: why(**params, passphrase="a b") == "")
     assert len([process for process in sshd.connections() if process.pid not in before]) == 2
 
@@ -313,7 +313,7 @@ def test_a_host_that_is_not_known_or_another_is_named_with_the_remedy(sshd: Sshd
     keygen(tmp_path / "another")
     changed = tmp_path / "changed"
     changed.write_text(f"[127.0.0.1]:{sshd.port} {(tmp_path / 'another.pub').read_text()}")
-    assert "another host key" in why(**sshd.driver(local=local, known_hosts=str(changed)))
+    assert "does not match the key" in why(**sshd.driver(local=local, known_hosts=str(changed)))
     missing = why(**sshd.driver(local=local, known_hosts=str(tmp_path / "missing")))
     assert "missing, the known_hosts of the ssh driver" in missing
 
@@ -322,9 +322,9 @@ def test_a_wrong_key_and_a_closed_port_are_told_in_words(sshd: Sshd, tmp_path: P
     local = {"process": {"pid": os.getppid()}}
     keygen(tmp_path / "wrong")
     refused = why(**sshd.driver(local=local, key=str(tmp_path / "wrong")))
-    assert "does not let" in refused
+    assert "refused the login of" in refused
     assert "authorized_keys" in refused
-    assert "is not there" in why(**sshd.driver(local=local, key=str(tmp_path / "nothing")))
+    assert "does not exist" in why(**sshd.driver(local=local, key=str(tmp_path / "nothing")))
     (tmp_path / "no-key").write_text("not a key\n")
     assert "cannot be used" in why(**sshd.driver(local=local, key=str(tmp_path / "no-key")))
     assert "cannot be reached by SSH" in why(**sshd.driver(local=local, port=1))
@@ -342,7 +342,7 @@ def test_a_host_without_python_or_with_an_old_one_is_told_in_words(sshd: Sshd) -
     }
     assert "is Python 3.9; the engine needs 3.11" in why(**sshd.driver(local=local, python=says(sshd, seen)))
     other = why(**sshd.driver(local=local, python=says(sshd, {**seen, "version": [3, 11]})))
-    assert "another kind of machine" in other
+    assert "its platform differs from" in other
     assert "apt-get install python3-psutil" in other
 
 

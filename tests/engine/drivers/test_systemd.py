@@ -156,7 +156,7 @@ def test_what_must_not_be_hurt_is_refused_in_words(far: FarEnd, host: Booted) ->
     assert why("web") == ""
     assert why("no-such-unit") == "There is no unit no-such-unit on this host."
     assert "masked.service is masked" in why("masked")
-    assert why("idle") == "idle.service is not active but inactive; start it first."
+    assert why("idle") == "idle.service is inactive, not active. Start it first."
     assert why("ssh") == "ssh.service keeps this host reachable."
     assert "Select a service unit" in why("basic.target")
     assert "which is not this host" in why("web", address="192.0.2.1:80")

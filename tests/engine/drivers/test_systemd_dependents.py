@@ -229,7 +229,7 @@ def test_a_unit_that_stays_active_without_its_processes_gets_them_back(far: FarE
 def test_a_unit_that_a_memory_limit_kills_runs_again_with_its_dependents(far: FarEnd, host: Booted) -> None:
     host.systemctl("start", "follower")
     assert far.prepare("a0", "throttle", node("greedy"), memory="512MiB") == {}
-    assert "256MiB of memory already" in far.ask("inject", id="a0")["error"]
+    assert "already limited to 256MiB of memory" in far.ask("inject", id="a0")["error"]
     inject(far, "throttle", node("greedy"), memory="32MiB")
     idle = far.ask("effect", id="a1")["effect"]
     assert (idle["holds"], idle["enough"]) == (True, False)

@@ -167,7 +167,7 @@ def test_a_run_delays_and_heals_through_it(
     # Toxiproxy counts no hits, and a probe that only connects feels no delay.
     assert (result.verdict, result.clean) == ("unknown", True), result.headline
     assert result.headline.startswith("Latency not tested: effect not measured")
-    assert "nothing of it is left on the proxy the orders" in result.clean_text
+    assert "the fault is gone from the proxy the orders" in result.clean_text
     assert toxics(api) == []
 
 

@@ -178,7 +178,7 @@ def doubling(level: int) -> Json:
     ids=["steps", "parameters", "variables", "faults"],
 )
 def test_a_small_file_that_grows_without_bounds_is_refused(documents: list[Json]) -> None:
-    with pytest.raises(BadInput, match="The file comes to more than"):
+    with pytest.raises(BadInput, match="The file expands to more than"):
         read(*documents)
 
 

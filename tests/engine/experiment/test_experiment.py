@@ -59,7 +59,7 @@ def test_a_document_is_read_and_written_back_the_same() -> None:
             "there is no fault called 'kil'; there are: ",
         ),
         ("kill: {nodes: leader, signal: KILL}", "crash_loop: {}", 18, "did you mean 'crash-loop'?"),
-        ("signal: KILL", "signal: NOPE", 18, "'NOPE' is not a signal that kills"),
+        ("signal: KILL", "signal: NOPE", 18, "'NOPE' does not terminate a process"),
         ("path: /health", "pth: /health", 12, "unknown parameter; there are: "),
         ('">= 99.9%"', '">= 99.9"', 14, "Add a unit, for example 99.9%."),
         ("for: 10s, kill", "kill", 18, "Add a duration"),

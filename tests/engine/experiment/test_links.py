@@ -73,7 +73,7 @@ def test_a_preview_says_what_cuts_each_link_or_why_nothing_does() -> None:
         "text": "clients ↔ n2",
     }
     [cut] = preview(Partition(nodes=["n2"], answer="reset"), THREE, None)[0]
-    assert cut.by.startswith("not possible: Can't block single ports of n2, or answer in its place")
+    assert cut.by.startswith("not possible: Can't block single ports of n2, or reject its traffic")
 
 
 def test_the_dry_run_prints_the_links_one_by_one(tmp_path: Path) -> None:

@@ -62,16 +62,16 @@ def text(**parts: Any) -> str:
 PAST = {
     "Repeats 43,200,000 times": text(faults=[FAULT | {"for": "24h", "pulse": "1ms on, 1ms off"}]),
     "is too long; at most": text(faults=[FAULT | {"for": "1e300h", "pulse": "1ms on, 1ms off"}]),
-    "says no moments": text(faults=[FAULT | {"for": "24h", "moments": "10000000 of 1ms"}]),
+    "is not a valid value for moments": text(faults=[FAULT | {"for": "24h", "moments": "10000000 of 1ms"}]),
     "Injects 2,200 times": text(faults=[FAULT | {"moments": "200 of 1ms"}] * 11),
     "Has 201 faults": text(faults=[FAULT] * 201),
     "Has 201 probes": text(steady_state=[PROBE] * 201),
     "Has 201 watched services": text(watch=["a"] * 201),
     "Has 501 nodes": text(targets=[service(MAX_NODES + 1)]),
-    "characters, aliases filled in": f"a: &a {'x' * 500_000}\nname: [{'*a, ' * 10_000}]",
+    "characters after its aliases are expanded": f"a: &a {'x' * 500_000}\nname: [{'*a, ' * 10_000}]",
     "more than 1,000,000 characters, which": "#" * 5_000_000,
     "is not a duration": text(baseline=f"1{' ' * 900_000}!"),
-    "a key must be a text": "name: {{ name }}",
+    "a key must be a string": "name: {{ name }}",
 }
 
 

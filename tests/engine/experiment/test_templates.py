@@ -133,9 +133,14 @@ def test_a_template_uses_the_first_faults_that_the_drivers_can_inject() -> None:
     [
         ("cache-gone", service("redis"), [], "Needs a service that depends on api."),
         ("backend-fails", service(), [], "Needs a service that depends on api."),
-        ("backend-fails", service(), [service("tcp", name="lb")], "Checks of lb only connect."),
+        (
+            "backend-fails",
+            service(),
+            [service("tcp", name="lb")],
+            "The health checks of lb only open a connection.",
+        ),
         ("node-paused", service(nodes=1), [service(name="web")], "Needs 2 nodes."),
-        ("clock-jumps", service("tcp"), [], "Checks of api only connect."),
+        ("clock-jumps", service("tcp"), [], "The health checks of api only open a connection."),
         ("leader-fails", service("ceph-mon"), [], "Needs a workload to find lost writes"),
         ("database-crashes", replace(service("redis"), max_down=0.5), [], "would hit 2 of 2 nodes"),
         ("slow-database", service("postgres", driver={"memory": {}}), [service(name="web")], "a proxy"),

@@ -28,10 +28,10 @@ def test_all_conditions_are_read_and_written_back() -> None:
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ({"until": "10"}, "'10' is no condition. Use 2s, 5 calls"),
-        ({"until": "2s, 0 passes"}, "'0 passes' is no condition"),
-        ({"until": "2s,"}, "'' is no condition"),
-        ({"until": {"passes": 3}}, "as one text"),
+        ({"until": "10"}, "'10' is not a condition. Use 2s, 5 calls"),
+        ({"until": "2s, 0 passes"}, "'0 passes' is not a condition"),
+        ({"until": "2s,"}, "'' is not a condition"),
+        ({"until": {"passes": 3}}, "as one string"),
         ({"until": "2s", "pulse": "1s on, 1s off"}, "repeats can't end early"),
     ],
 )

@@ -223,7 +223,7 @@ def test_a_prepared_process_keeps_its_pid_and_its_file(state: Path, tmp_path: Pa
             until(lambda: undo.effect(record).text == f"set the clock of pid {served.pid} 1 h ahead")
         assert undo.heal(state, record.id).state == "clean"
         assert (served.pid, file.read_text(), marked(record.id)) == (served.child.pid, "-5\n", [])
-        with pytest.raises(Refused, match="a rate would count from its start"):
+        with pytest.raises(Refused, match="so its clock rate can't be changed reliably"):
             undo.prepare(state, "r", "f0", "clock-skew", ClockSkew(rate=2.0), served.node, 60)
     finally:
         served.stop()
@@ -335,7 +335,7 @@ def test_a_process_of_another_user_keeps_its_user(state: Path, tmp_path: Path) -
 
 def test_a_monotonic_clock_cannot_be_set_before_its_beginning(state: Path, teller: Served) -> None:
     fault = ClockSkew(by=1e9, direction="behind", clock="monotonic")
-    with pytest.raises(Refused, match=r"before its beginning|needs root|no time namespaces"):
+    with pytest.raises(Refused, match=r"below zero|needs root|no time namespaces"):
         undo.prepare(state, "r", "f0", "clock-skew", fault, teller.node, 60)
 
 

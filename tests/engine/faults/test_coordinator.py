@@ -39,5 +39,5 @@ def test_only_nodes_without_a_majority_lose_it(
 
 
 def test_a_cut_from_clients_has_none() -> None:
-    with pytest.raises(BadInput, match="needs a cut between nodes"):
+    with pytest.raises(BadInput, match="needs a partition between nodes"):
         build(Partition, {"coordinator": "cut"})

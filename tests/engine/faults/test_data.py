@@ -150,7 +150,7 @@ def test_bits_are_flipped_and_the_old_files_come_back(store: Store, state: Path)
 
     healed = undo.heal(state, record.id)
 
-    assert (healed.state, healed.text.partition(", ")[2]) == ("clean", "on the files that it had")
+    assert (healed.state, healed.text.partition(", ")[2]) == ("clean", "with its original files")
     whole(store)
     assert backups.manifest(store.directory) == before
     assert store.directory.stat().st_ino == inode
@@ -162,7 +162,7 @@ def test_a_node_that_refuses_damaged_files_is_a_note_and_no_failure(store: Store
     fault = CorruptFiles(directory=str(store.directory), files=["log"], share=0.01, watch=5)
     record = begin(state, store, fault, "corrupt-files")
     assert record.state == "active"
-    assert record.text == "hit: log; one ended when it saw its files"
+    assert record.text == "hit: log; one exited after starting with the changed files"
     assert store.pids() == []
     assert undo.heal(state, record.id).state == "clean"
     whole(store)
@@ -198,7 +198,7 @@ def test_what_is_to_be_kept_comes_back_where_the_node_does_not_run(store: Store,
     fault = CorruptFiles(directory=str(store.directory), files=["log"], keep=True, watch=1)
     record = begin(state, store, fault, "corrupt-files")
     healed = undo.heal(state, record.id)
-    assert (healed.state, healed.text.partition(", ")[2]) == ("clean", "on the files that it had")
+    assert (healed.state, healed.text.partition(", ")[2]) == ("clean", "with its original files")
     assert backups.manifest(store.directory) == before
 
 
@@ -213,7 +213,7 @@ def test_a_node_that_may_not_forget_goes_on_with_what_it_lived_on(store: Store, 
     assert store.say(b"a promise") == "ok"
     healed = undo.heal(state, record.id)
     assert healed.state == "unverified"
-    assert "on those that it had before it did not stay up" in healed.text
+    assert "it did not stay up with its original files" in healed.text
     undo.acknowledge(state, record.id, "ada")
     assert undo.records(state) == []
     assert (store.directory / "heard").read_bytes() == b"a promise"
@@ -353,9 +353,9 @@ def test_whoever_is_killed_at_whatever_instant_the_node_gets_its_data_back(
 
 
 REFUSED: dict[str, Callable[[Store], Path]] = {
-    "directory of the host": lambda store: Path("/var/lib"),
+    "system directory": lambda store: Path("/var/lib"),
     "belongs to the host": lambda store: Path("/etc/ssl"),
-    "holds chaosboard itself": lambda store: store.directory.parents[1],
+    "contains chaosboard itself": lambda store: store.directory.parents[1],
     "no directory": lambda store: store.directory / "nothing",
     "not an absolute path": lambda store: Path("data"),
 }
@@ -383,7 +383,7 @@ def test_what_cannot_be_put_aside_or_hurt_is_refused_before_anything_happens(
         with pytest.raises(Refused, match=why):
             undo.prepare(state, "r", "f0", "x", fault, store.node, 60)
     monkeypatch.setattr(directories, "MIN_FREE", 2**60)
-    with pytest.raises(Refused, match="are free; its copy needs"):
+    with pytest.raises(Refused, match=r"A backup of .* needs .* are free"):
         undo.prepare(state, "r", "f0", "x", CorruptFiles(directory=where), store.node, 60)
     assert store.serves()
 

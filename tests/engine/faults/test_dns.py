@@ -250,7 +250,7 @@ def test_a_mount_of_somebody_else_is_not_covered(state: Path, host: Place) -> No
     mount = [*host.enter, "mount", "--bind", str(host.folder / "theirs"), "/etc/resolv.conf"]
     subprocess.run(mount, check=True)
     with injecting(state, "dns-failure", {"scope": "host"}, host.asker, host.enter) as injector:
-        assert "is not ours to cover" in injector.mark
+        assert "chaosboard won't hide another program's mount" in injector.mark
     assert undo.records(state) == []
 
 

@@ -172,7 +172,7 @@ def test_autoscalers_that_may_not_be_seen_stop_nothing(server: Server, web: Kube
 def test_a_workload_that_went_is_not_scaled(cluster: Cluster, web: Kubernetes) -> None:
     captured = web.capture_scale(NODE)
     cluster.delete("deployments", "shop", "web", {})
-    with pytest.raises(Unreachable, match="is gone or was made anew"):
+    with pytest.raises(Unreachable, match="was deleted or re-created"):
         web.scale(captured, "m1", 0, time.time() + 60)
     web.unscale(captured, "m1")
     assert web.unscaled(captured, "m1").gone is None
@@ -268,7 +268,7 @@ def test_a_drain_that_does_not_end_is_healed(
     monkeypatch.setattr(nodes, "DRAIN_TIMEOUT", 0.1)
     budget(cluster, "web", 3)
     record = undo.prepare(state, "r", "f0", "cordon", Cordon(drain=True), in_target(db), 60)
-    with pytest.raises(EngineError, match=r"could not be drained in time. Its PodDisruptionBudget"):
+    with pytest.raises(EngineError, match=r"could not be drained in time. A PodDisruptionBudget"):
         undo.inject(state, record)
     assert undo.records(state) == []
     assert marked(cluster) == []
@@ -283,7 +283,7 @@ def test_a_machine_that_must_not_be_drained_is_refused(
     cluster.add_pod("agent-1", "other", labels=ours, ownerReferences=[agents])  # it stays
     assert db.capture_cordon(NODE, True)["pods"]
     cluster.add_pod("bare", "other")
-    with pytest.raises(Refused, match="No workload would bring back other/bare of node-1"):
+    with pytest.raises(Refused, match="Draining node-1 would permanently delete other/bare"):
         db.capture_cordon(NODE, True)
     cluster.add_pod("board", "other", labels=ours)
     with pytest.raises(Refused, match=r"board is part of chaosboard.* It runs on node-1"):
@@ -354,7 +354,7 @@ def test_an_undo_that_fails_keeps_the_mark(cluster: Cluster, db: Kubernetes, sta
 
 def test_a_command_that_does_not_end_is_not_a_success(db: Kubernetes) -> None:
     captured = db.capture_exec(NODE)
-    with pytest.raises(EngineError, match=r"did not end within 0.2 s; it may still run there"):
+    with pytest.raises(EngineError, match=r"did not end within 0.2 s; it may still be running there"):
         db.execute(captured, "m1", ["sleep", "1"], [], 0.2)
 
 
@@ -473,19 +473,19 @@ def test_chaos_mesh_that_is_not_installed_is_told(server: Server, cluster: Clust
 def test_a_foreign_chaos_of_our_name_is_left_alone(server: Server, cluster: Cluster, db: Kubernetes) -> None:
     cluster.create("networkchaos", "shop", {"metadata": {"name": "chaosboard-m1"}, "spec": {}})
     captured = db.capture_resource(NODE, DELAY)
-    with pytest.raises(Refused, match="is there, and is not ours"):
+    with pytest.raises(Refused, match="already exists, and chaosboard did not create it"):
         db.apply(captured, "m1", time.time() + 60)
     db.withdraw(captured, "m1")
     assert server.asked("DELETE", "networkchaos") == []
     assert db.withdrawn(captured, "m1").gone is True
-    with pytest.raises(Refused, match="Less than a second"):
+    with pytest.raises(Refused, match="less than a second"):
         db.apply(captured, "m1", time.time())
 
 
 @pytest.mark.parametrize(
     ("resource", "why"),
     [
-        ({"kind": "Schedule", "spec": {"a": 1}}, "is no kind of Chaos Mesh that hits pods"),
+        ({"kind": "Schedule", "spec": {"a": 1}}, "is not a Chaos Mesh kind that targets pods"),
         ({"kind": "PodChaos"}, "needs its spec"),
         ({**DELAY, "status": {}}, "status is no part"),
         (

@@ -78,7 +78,7 @@ def test_etcd_passes_the_lead_to_anybody_and_keeps_it_there(etcd: Target, state:
     now = inspection.leader(etcd)
     assert now != leader.name
     assert undo.heal(state, record.id).text == f"{now} is the leader with a majority"
-    with pytest.raises(Refused, match=f"{leader.name} does not lead: {now} does"):
+    with pytest.raises(Refused, match=f"{leader.name} is not the leader: {now} is"):
         prepared(state, "transfer-leader", TransferLeader(), leader)
     with pytest.raises(Refused, match="no voter called 'n9'"):
         prepared(state, "transfer-leader", TransferLeader(to="n9"), etcd.node(str(now)))
@@ -103,7 +103,7 @@ def test_a_member_that_never_comes_raises_the_quorum_until_it_is_taken_out(
     node, other, third = etcd.nodes
     record = begin(state, "add-member", AddMember(), node)
     assert len(members(etcd)) == 4
-    with pytest.raises(Refused, match="never came is expected already"):
+    with pytest.raises(Refused, match="never started"):
         prepared(state, "add-member", AddMember(), other)
     stopped = next(n for n in etcd_cluster.nodes if n.name == third.name)
     os.kill(int(stopped.pid or 0), 9)
@@ -123,7 +123,7 @@ def test_a_voter_more_is_refused_where_it_would_take_the_majority_away(
     os.kill(int(stopped.pid or 0), 9)
     until(lambda: not stopped.running)
     until(lambda: inspection.leader(etcd))
-    with pytest.raises(Refused, match="3 of 4 would have to agree, and 2 answer"):
+    with pytest.raises(Refused, match="would need 3 of 4 members, but only 2 respond"):
         prepared(state, "add-member", AddMember(), etcd.nodes[0])
 
 
@@ -197,7 +197,7 @@ def test_a_primary_that_nobody_watches_passes_its_lead_on_and_has_it_back(pair: 
     healed = undo.heal(state, record.id)
     assert (healed.state, healed.text) == (
         "clean",
-        f"2 of 2 servers take {leader.address} for the primary",
+        f"2 of 2 servers report {leader.address} as the primary",
     )
     assert undo.heal(state, record.id) is None
 

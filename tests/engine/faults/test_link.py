@@ -96,7 +96,7 @@ def test_a_cut_link_is_an_outage_that_ends_with_it(folder: Path, upstream: int) 
     assert result.phases_measured[1].availability < 0.5  # those that waited for the end of the cut were good
     (fault,) = result.faults
     assert 8 - 3 - 1 < result.recovery.worst_outage < fault.healed_at - fault.injected_at + 3
-    assert "nothing of it is left on the link" in result.clean_text
+    assert "the fault is gone from the link" in result.clean_text
 
 
 LINK_FAULTS = [

@@ -223,7 +223,7 @@ def test_what_cannot_count_has_not_measured() -> None:
 
 def test_a_fault_for_datagrams_is_refused_before_a_run_on_a_tcp_link() -> None:
     service = Target("web", (Node("one", "127.0.0.1:1", upstream="127.0.0.1:2"),))
-    with pytest.raises(Refused, match="is for links of UDP"):
+    with pytest.raises(Refused, match="works only on UDP"):
         REGISTRY.get("duplicate")().rehearse(service)
 
 

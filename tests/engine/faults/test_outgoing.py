@@ -77,7 +77,7 @@ def test_a_wrong_destination_names_the_remedy(kind: str, params: dict[str, str],
 
 def test_a_service_without_an_address_is_refused() -> None:
     (step,) = experiment("latency", to="mailer").faults
-    with pytest.raises(Refused, match="Can't disturb calls to mailer: it has no address"):
+    with pytest.raises(Refused, match="Can't inject faults into calls to mailer: it has no address"):
         replace(step, destination=Target("mailer", (Node("w1", ""),))).addressed()
 
 

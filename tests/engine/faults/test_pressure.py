@@ -194,7 +194,7 @@ def test_killing_what_loads_does_not_end_the_load_and_killing_the_actor_does(
 def test_two_loads_on_one_host_must_not_be_more_than_it_has(openers: list[Opener], hurt: Any) -> None:
     first, second, third, *_ = openers
     hurt("cpu", first.node, load="60%")
-    with pytest.raises(Refused, match="Another fault loads"):
+    with pytest.raises(Refused, match="Another fault already loads"):
         hurt("cpu", second.node, load="50%")
     hurt("cpu", third.node, load="10%")
     with pytest.raises(Refused, match="processors, not 9999"):
@@ -345,12 +345,16 @@ def test_a_node_gets_no_space_left_and_writes_again(opener: Opener, tmp_path: Pa
 
 def test_a_disk_that_must_not_be_filled_is_refused(opener: Opener, state: Path, tmp_path: Path) -> None:
     for params, error, why in [
-        ({"directory": "/no/such/place"}, Unreachable, "is not there"),
+        ({"directory": "/no/such/place"}, Unreachable, "can't be found"),
         ({"directory": "data"}, Refused, "not an absolute path"),
         ({"directory": str(Path(__file__))}, Refused, "is not a directory"),
         ({"directory": "/proc/self"}, Refused, "cannot be written|do not fit|are free"),
         ({"directory": str(tmp_path), "size": "9999999GiB"}, Refused, "do not fit"),
-        ({"directory": str(tmp_path), "leave": "0B"}, Refused, "keeps its own state"),
+        (
+            {"directory": str(tmp_path), "leave": "0B"},
+            Refused,
+            "shares a file system with chaosboard's state",
+        ),
     ]:
         with pytest.raises(error, match=why):
             prepared(state, opener.node, "disk-fill", **params)

@@ -106,4 +106,4 @@ def test_where_its_network_went_meanwhile_it_is_started_nowhere(own_network: Net
     own_network.holders[1].wait()
     [healed] = undo.heal_all(state)
     assert (healed.state, pid_of(node)) == ("unverified", killed)
-    assert "The network in which it ran is gone, and it is not started in another one" in healed.text
+    assert "The process was not restarted, because its network namespace is gone" in healed.text

@@ -359,7 +359,7 @@ def test_an_assessment_plans_the_fault_for_tls_or_asks_for_the_database(maria, m
     order = {"name": "order", "steps": [{"post": "/orders", "json": {"ref": "{mark}"}}]}
     plan = planning.plan(api, [store("mariadb", maria, user="root", database=database)], [order])
     if database:
-        assert "connect to the server during the fault" in plan.step("api -> db (read-only)").warning
+        assert "connects during the fault" in plan.step("api -> db (read-only)").warning
     else:
         (gap,) = (gap for gap in plan.not_tested if gap.question == "read-only")
         assert "a database in the service's connection" in gap.remedy

@@ -68,7 +68,7 @@ def test_the_folder_and_the_archive_of_a_test_are_histories_with_the_value_of_it
     assert check(monkeypatch, tmp_path / "h.edn.gz") == 0
     (tmp_path / "empty").mkdir()
     assert check(monkeypatch, tmp_path / "empty") == 3
-    assert "has no history; one is called history.edn" in capsys.readouterr().err
+    assert "has no history; the file must be called history.edn" in capsys.readouterr().err
 
 
 def test_answers_without_calls_are_judged_as_far_as_they_tell(

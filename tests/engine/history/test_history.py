@@ -146,7 +146,7 @@ def test_many_small_batches_are_read_like_one(tmp_path: Path) -> None:
     [
         ({"index": [0, 9]}, "numbers events that are not there"),
         ({"completed": [5, 1]}, "ends before it begins"),
-        ({"other": [1, 2]}, "has not the columns index"),
+        ({"other": [1, 2]}, "lacks the columns index"),
     ],
 )
 def test_an_arrow_file_that_is_no_history_is_refused(
@@ -336,7 +336,7 @@ def test_a_cas_of_three_values_has_the_key_in_front(tmp_path: Path) -> None:
     ("text", "words"),
     [
         ("{:process 0}\n{:process 1", "line 2, history: '{' is never closed"),
-        ("{:process 0}\n\n)", "line 3, history: ')' closes what is not open"),
+        ("{:process 0}\n\n)", "line 3, history: ')' has no matching opening bracket"),
         ("{:process 0 :type}", "a map has a key without a value"),
         ("{:process 0]", "']' closes '{'"),
         ('{:process "0', "is not EDN"),

@@ -180,7 +180,7 @@ def test_on_a_fake_tree_of_v2_our_group_is_beside_the_leaf_and_below_the_top(tmp
     assert hierarchies.base(leaf) == leaf.parent
     assert hierarchies.base(tmp_path) == tmp_path
     (tmp_path / "cgroup.type").write_text("domain\n")  # as the top of a container's view
-    with pytest.raises(Refused, match="uppermost control group to be seen"):
+    with pytest.raises(Refused, match="topmost visible group"):
         hierarchies.base(tmp_path)
 
 

@@ -152,7 +152,7 @@ def test_a_service_out_of_sight_is_said_to_be_unwatched() -> None:
     with call_learning.watching(Target("shop", (Node("n1", "shop.example.test:80"),))) as watch:
         assert not watch.is_on
     assert call_learning.learn(watch).notes == (
-        "The calls of shop were not watched: no driver shows their processes on this host.",
+        "The calls of shop were not watched: chaosboard can't find their processes on this host.",
     )
 
 

@@ -212,8 +212,8 @@ async def test_a_pass_without_its_id_is_neither_acknowledged_nor_partial(app: Ap
     ("effects", "message"),
     [
         ([{"by": "token"}], "No step keeps “token”"),
-        ([{"get": "/orders/{id}"}], "shows no duplicates"),
-        ([{"by": "id"}, {"requires": "e0"}], "which a failed pass lacks"),
+        ([{"get": "/orders/{id}"}], "can't reveal duplicates"),
+        ([{"by": "id"}, {"requires": "e0"}], "failed request does not return"),
     ],
 )
 def test_an_effect_that_would_mislead_is_refused(effects: list[dict[str, str]], message: str) -> None:

@@ -124,7 +124,7 @@ async def test_all_pages_are_read(app: Application, paging: str) -> None:
 async def test_an_effect_logs_in_as_the_steps_do(app: Application) -> None:
     app.orders += LISTED
     assert await read(app, get="/orders", find="[].ref") == FOUND
-    with pytest.raises(Failure, match=r"the answer has no items\[\].ref"):
+    with pytest.raises(Failure, match=r"the response has no items\[\].ref"):
         await read(app, get="/orders", find="items[].ref")
 
 

@@ -101,7 +101,7 @@ async def test_an_answer_is_unpacked_and_masked_before_it_is_cut(app: Applicatio
 @pytest.mark.parametrize(
     ("answer", "text"),
     [
-        (Answer(200, {}), "200 OK\ncan't keep token: the answer has no token\n{}"),
+        (Answer(200, {}), "200 OK\ncan't keep token: the response has no token\n{}"),
         (Answer(502, b"\x89PNG\0"), "502 Bad Gateway\n(binary data)"),
         (
             Answer(502, b"<style>p {}</style><p>No &lt;db&gt;</p>", (("Content-Type", "text/html"),)),

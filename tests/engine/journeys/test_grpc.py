@@ -230,7 +230,7 @@ async def test_grpcurl_commands_become_a_journey_with_a_mark_and_an_effect(shop)
         ({"grpc": "CreateOrder"}, "Enter a method with its service"),
         ({"grpc": "shop.Orders/{id}"}, "Enter a method with its service"),
         ({"grpc": "shop.Orders/Create", "form": {"a": 1}}, "Write the message as json"),
-        ({"get": "/", "descriptors": "shop.protoset"}, "Has no use without grpc"),
+        ({"get": "/", "descriptors": "shop.protoset"}, "This key applies only to grpc"),
     ],
 )
 def test_a_wrong_request_is_refused_when_it_is_read(step, error):

@@ -120,7 +120,7 @@ async def test_a_gap_that_matters_names_the_remedy(file, cause):
 
 async def test_an_answer_that_does_not_fit_its_type_says_so():
     with serving(mail_file(), answer=lambda *_: b"\xff") as server:
-        assert "the answer is not a valid mail.Letter" in await error_of(server.port)
+        assert "the response is not a valid mail.Letter" in await error_of(server.port)
 
 
 async def test_several_descriptor_files_are_combined(tmp_path):

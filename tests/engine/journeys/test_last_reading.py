@@ -86,7 +86,7 @@ async def test_a_queue_that_still_drains_at_the_limit_is_undecided(
     await track.read_effects(PASSES, 0)
 
     state = track.effects[0].state
-    assert (state["in_time"], state["error"].startswith("marks still arrived")) == (False, True)
+    assert (state["in_time"], state["error"].startswith("test IDs were still arriving")) == (False, True)
 
 
 @pytest.mark.parametrize(("total", "has_more"), [(8, True), (3, False)])

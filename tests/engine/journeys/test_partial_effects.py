@@ -57,7 +57,7 @@ def test_an_effect_at_another_party_requires_the_own_store(charged, stored, requ
         ("saved", "Use stored"),
         ("charged", "itself"),
         ("stored", "at-most-once"),
-        (["stored"], "Name one effect"),
+        (["stored"], "Name one data check"),
     ],
 )
 def test_a_wrong_requirement_is_refused(name, error):

@@ -176,9 +176,9 @@ async def test_a_refusal_that_the_journey_allows_is_good_but_not_acknowledged(ap
 @pytest.mark.parametrize(
     ("step", "error"),
     [
-        ({"keep": {"id": "order.id"}}, "can't keep id: the answer has no order.id"),
-        ({"contains": "paid"}, "the answer does not contain 'paid'"),
-        ({"check": "state == 'paid'"}, "state == 'paid' does not hold in the answer"),
+        ({"keep": {"id": "order.id"}}, "can't keep id: the response has no order.id"),
+        ({"contains": "paid"}, "the response does not contain 'paid'"),
+        ({"check": "state == 'paid'"}, "state == 'paid' does not hold in the response"),
         ({"status": [201, "3xx"]}, 'status 200, not 201, 3xx: {"state": "open"}'),
     ],
 )

@@ -124,7 +124,7 @@ async def test_the_login_page_is_no_success(app: Application, answer: Answer, pa
 async def test_a_login_that_shows_its_form_again_has_failed(app: Application) -> None:
     app.routes["POST /eingang"] = lambda asked: Answer(200, FORM)
     outcome = await play(app, {"get": "/"}, setup=[FORM_LOGIN])
-    assert outcome.error == "POST /eingang: the answer is the login page"
+    assert outcome.error == "POST /eingang: the response is the login page"
 
 
 @pytest.mark.parametrize(
@@ -171,10 +171,10 @@ def test_cookies_keep_to_their_domain_path_and_time(monkeypatch: pytest.MonkeyPa
     ("step", "message"),
     [
         ({"base64": "no!"}, "not Base64"),
-        ({"multipart": {"f": {"text": "a", "base64": "AA=="}}}, "one content"),
+        ({"multipart": {"f": {"text": "a", "base64": "AA=="}}}, "can't have both"),
         ({"redirects_to": "orders"}, "Enter a path"),
         ({"poll": "1h"}, "too long"),
-        ({"poll": "5s"}, "cause the effects again"),
+        ({"poll": "5s"}, "write its data again"),
         ({"json": json.loads("[" * 400 + "]" * 400)}, "nested more than 30 deep"),
     ],
 )

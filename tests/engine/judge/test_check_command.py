@@ -94,7 +94,7 @@ def test_another_checker_may_judge(check: Check) -> None:
         (
             "register/failed-write.held.jsonl",
             ["--spec", "set"],
-            "'write' is no operation of set; there are: add, read",
+            "'write' is not an operation of set; there are: add, read",
         ),
         ("register/failed-write.held.jsonl", ["--spec", "no"], "--spec: there is no spec called 'no'"),
         ("register/failed-write.held.jsonl", ["--spec", "register", "--level", "x"], "has no such option"),
@@ -124,7 +124,7 @@ def test_a_history_is_not_exported_over_itself(check: Check, tmp_path: Path) -> 
     file = tmp_path / "h.jsonl"
     file.write_bytes((HISTORIES / "register" / "failed-write.held.jsonl").read_bytes())
     status, _, error = check(str(file), "--spec", "register", "--export", str(file))
-    assert (status, "--export: Choose another file than the history" in error) == (3, True)
+    assert (status, "--export: Choose a file other than the history" in error) == (3, True)
 
 
 def test_many_histories_are_judged_side_by_side_with_a_table_and_junit(check: Check, tmp_path: Path) -> None:

@@ -61,7 +61,7 @@ def test_limits_of_dependents_stay_where_there_is_no_dependent() -> None:
 
 
 def test_a_limit_that_only_the_target_has_is_refused_for_a_watched_service() -> None:
-    with pytest.raises(BadInput, match="Measured only for the target"):
+    with pytest.raises(BadInput, match="measured only for the target"):
         watching({"service": "api", "expect": {"crashes": 0}})
 
 

@@ -207,9 +207,9 @@ def test_labels_are_a_mapping_or_one_line(given):
         ({"no_alerts": True, "alert_labels": "a='b"}, "Can't read"),
         ({"no_alerts": True, "alert_labels": "a=“b”"}, "Can't read"),
         ({"alert_for": "1m"}, "Add `alert_within`"),
-        ({"no_alerts": True, "alert_labels": 'a=~"b.*"'}, "only = compares a label"),
-        ({"no_alerts": True, "alert_labels": "a!=b"}, "only = compares a label"),
-        ({"no_alerts": True, "alert_labels": {"page": True}}, "Put it in quotes"),
+        ({"no_alerts": True, "alert_labels": 'a=~"b.*"'}, "only = is supported"),
+        ({"no_alerts": True, "alert_labels": "a!=b"}, "only = is supported"),
+        ({"no_alerts": True, "alert_labels": {"page": True}}, "Put the value in quotes"),
         ({"no_alerts": True, "alert_labels": ["a=b"]}, "Invalid labels"),
     ],
 )

@@ -97,4 +97,4 @@ def test_an_error_says_what_the_history_was_taken_for(timeout: str, tmp_path: Pa
         check(file, timeout=timeout)
     with pytest.raises(BadInput) as refusal:
         check(file, "counter", timeout=timeout)
-    assert "taken for" not in str(refusal.value)
+    assert "detected as" not in str(refusal.value)

@@ -172,7 +172,7 @@ class TestKindOfAnotherPackage:
 
     def test_a_misspelled_fact_is_named(self) -> None:
         (skipped,) = kinds.REGISTRY.foreign.skipped()
-        assert "port is no fact of a kind" in skipped.why
+        assert "port is not a fact of a kind" in skipped.why
         assert "ports" in skipped.why
 
     def test_a_probe_without_a_kind_is_still_a_type_that_is_discovered(self) -> None:

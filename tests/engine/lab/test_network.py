@@ -334,11 +334,11 @@ def test_the_host_keeps_its_own_network_as_it_was(tmp_path: Path) -> None:
 
 def test_a_name_that_is_up_is_refused_and_one_that_is_none_is_told(record: Record) -> None:
     root = Path(record.folder).parents[1]
-    with pytest.raises(Refused, match="up already"):
+    with pytest.raises(Refused, match="already running"):
         labs.up(root, "lab", None, ["n1"], with_root=record.root)
-    with pytest.raises(BadInput, match="no name for a lab"):
+    with pytest.raises(BadInput, match="not a valid lab name"):
         labs.up(root, "../x", None, ["n1"], with_root=record.root)
-    with pytest.raises(Unreachable, match="no lab called"):
+    with pytest.raises(Unreachable, match="No lab called"):
         labs.records.named(root, "nothing")
 
 

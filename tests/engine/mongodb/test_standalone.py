@@ -128,7 +128,7 @@ async def test_effects_are_read_from_documents(server: Server, app: Application)
     with pytest.raises(Failure, match="not authorized on mails"):
         await read(app, Target.from_dict(server.service(user="old", database="shop")), service="db",
                    database="mails", mongodb="sent")  # fmt: skip
-    with pytest.raises(Refused, match="one of kind mongodb"):
+    with pytest.raises(Refused, match="a service of type mongodb"):
         await read(app, mongodb="sent")
 
 

@@ -81,7 +81,7 @@ def test_a_write_is_sent_once_and_has_failed_only_if_its_login_was_refused(node,
         ),
         (f"POST {INDEX}/_search", {"timed_out": True, "_shards": SHARDS}, "timed out"),
         (f"POST {INDEX}/_search", error(503, "search_phase_execution_exception"), "503: search_phase"),
-        (f"POST {INDEX}/_search", {}, "not the answer"),
+        (f"POST {INDEX}/_search", {}, "not a response from"),
         (f"POST {INDEX}/_mget", {"docs": [{"_id": "1", "error": {}}]}, "1 document could not be read"),
     ],
 )

@@ -61,7 +61,7 @@ def probes(site: Path) -> Registry[Probe]:
         ("bad = rival:Good", "def (", "SyntaxError: "),
         ("bad = rival:Good", "raise SystemExit('no license')", "SystemExit: no license"),
         ("bad = rival:Good", "", "AttributeError: module 'rival' has no attribute 'Good'"),
-        ("bad = rival:Good", "Good = 1", "it is no subclass of engine.probes.Probe"),
+        ("bad = rival:Good", "Good = 1", "it is not a subclass of engine.probes.Probe"),
         ("bad = acme:Abstract", "", "Abstract lacks session"),
         ("bad = acme:Undecorated", "", "Undecorated lacks @dataclass(frozen=True)"),
         ("bad = engine.probes.tcp:Tcp", "", "Tcp is the probe tcp already"),
@@ -87,7 +87,9 @@ def test_a_broken_one_is_named_once_and_skipped(site, probes, caplog, capsys, en
 def test_none_replaces_a_built_in_one(site, probes):
     package(site, "acme", PROBE, probes="http = acme:Good")
     assert dict(probes)["http"].__module__ == "engine.probes.http"
-    assert [skipped.why for skipped in probes.foreign.skipped()] == ["chaosboard has its own of that name"]
+    assert [skipped.why for skipped in probes.foreign.skipped()] == [
+        "chaosboard has a built-in plug-in with that name"
+    ]
 
 
 def test_of_two_with_one_name_neither_is_chosen(site, probes):

@@ -212,7 +212,7 @@ def test_a_warden_of_another_environment_gets_no_such_fault(site, state, port):
     warden.ensure(state)
     status, output = finished(start_run([site], state, port, SHRINK))
     assert status != 0
-    assert "The warden could not roll back shrink-cache: no package of" in output
+    assert "The rollback watchdog could not roll back shrink-cache: no package of" in output
     assert not undo.recent(state, 9)
 
 

@@ -126,15 +126,15 @@ async def test_http_judges_status_and_text(status: str, params: dict[str, Any], 
     ("body", "condition", "error"),
     [
         (b'{"status": "ok", "queue": 3}', "status == 'ok' && queue < `100`", ""),
-        (b'{"status": "starting"}', "status == 'ok'", "status == 'ok' does not hold in the answer"),
+        (b'{"status": "starting"}', "status == 'ok'", "status == 'ok' does not hold in the response"),
         (
             b'{"parts": [{"up": true}, {"up": false}]}',
             "!(parts[?!up])",
-            "!(parts[?!up]) does not hold in the answer",
+            "!(parts[?!up]) does not hold in the response",
         ),
         (b'{"status": "ok"}', "status", 'status is "ok" in the answer, neither true nor false'),
         (b"{}", "length(parts) > `0`", "length(parts) > `0` cannot be checked in the answer"),
-        (b"<html>", "status == 'ok'", "the answer is not JSON"),
+        (b"<html>", "status == 'ok'", "the response is not JSON"),
     ],
 )
 async def test_http_judges_what_the_json_says(body: bytes, condition: str, error: str) -> None:

@@ -96,7 +96,7 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         ("vector(1) / 0 < 2", "good", Status.BAD, "inf is not < 2"),
         ("misspelled < 2", "untested", Status.UNTESTED, "the query returned no data"),
         ("misspelled < 2", "bad", Status.BAD, "the query returned no data"),
-        ('(up or up{store="far"}) < 2', "good", Status.UNTESTED, "the answer may lack series"),
+        ('(up or up{store="far"}) < 2', "good", Status.UNTESTED, "the response may lack series"),
         ("ALERTS == 0", "good", Status.OK, ""),
         ("vector(0) / 0 != 1", "untested", Status.UNTESTED, "the query returned NaN"),
         ("up[1m] < 2", "good", Status.UNTESTED, "the query returns a matrix"),

@@ -119,7 +119,10 @@ def test_a_worker_that_has_no_title_yet_is_not_started_twice(start: Start, tmp_p
 @pytest.mark.parametrize("name", ["latency", "reset", "http-abort"])
 def test_a_fault_on_incoming_traffic_names_the_remedy(name: str) -> None:
     (why,) = FAULTS.get(name)().why_not_supported(Target("mails", (worker(pid=4711),), "worker"))
-    assert why == "w1 has no port, so no traffic comes in. Choose its calls to another service instead."
+    assert (
+        why
+        == "w1 has no port, so it has no incoming traffic. Inject the fault into its calls to another service instead."
+    )
 
 
 @pytest.mark.parametrize(

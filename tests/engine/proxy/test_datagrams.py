@@ -182,7 +182,7 @@ def test_a_name_server_that_is_cut_off_is_an_outage_that_ends_with_it(proxy: Pro
     result = perform(proxy.folder, node, partition={"nodes": ["one"]})
     assert result.verdict == "held", result.headline
     assert result.phases_measured[1].availability < 0.5
-    assert "nothing of it is left on the link" in result.clean_text
+    assert "the fault is gone from the link" in result.clean_text
 
 
 def sent_through(node: Node, count: int, different: int) -> list[int]:
@@ -229,7 +229,7 @@ def test_datagrams_are_lost_doubled_or_overtaken(
 @pytest.mark.parametrize("name", ["reset", "slow-close", "limit-data", "slicer", "http-abort", "grpc-abort"])
 def test_what_only_connections_can_suffer_is_refused(node: Node, name: str) -> None:
     fault: Any = faults.REGISTRY.get(name)()
-    with pytest.raises(Refused, match="reached by UDP"):
+    with pytest.raises(Refused, match="uses UDP"):
         fault.capture(Link(), node)
 
 

@@ -148,7 +148,7 @@ def test_variables_that_win_over_a_clients_settings_are_not_added(begin, capsys)
         (f"java {STORE}Type=BCFKS App", {}, "the type BCFKS"),
         ("sh start.sh", {}, "a script names its trust store"),
         ("sh -c ${SSL_CERT_FILE:=own.pem}", {}, "default for SSL_CERT_FILE"),
-        ("sh start.sh", {}, "name it in JAVA_HOME"),
+        ("sh start.sh", {}, "set JAVA_HOME"),
     ],
 )
 def test_what_cannot_get_the_trust_is_left_alone_with_a_warning(begin, capsys, command, environ, warning):

@@ -184,7 +184,7 @@ def test_https_is_read_and_the_command_gets_its_own_arguments() -> None:
     ("script", "said"),
     [
         ("pass", "opened no connection. Run tests that call the running application"),
-        ("import socket; socket.create_connection(('127.0.0.1', {port}))", "no answer in HTTP/1.1"),
+        ("import socket; socket.create_connection(('127.0.0.1', {port}))", "no HTTP/1.1 response"),
         ("exit(4)", "ended with status 4"),
         (
             "import socket; socket.socket().connect_ex(('127.0.0.2', {port}))",

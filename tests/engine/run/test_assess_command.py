@@ -99,7 +99,7 @@ def test_a_dry_run_plans_for_nodes_that_it_does_not_start(
         (None, ["--only", "simm"], "did you mean 'sim'"),
         (None, ["--wait", "5"], "--wait: "),
         (None, ["--resume"], "has not been assessed here"),
-        (None, ["--resume", "--only", "sim"], "Continues the plan as it was"),
+        (None, ["--resume", "--only", "sim"], "This option continues the earlier plan unchanged"),
     ],
 )
 def test_bad_input_is_refused_before_any_run(
@@ -257,7 +257,10 @@ def test_the_short_plan_says_what_it_kills_and_changes(capsys: pytest.CaptureFix
     assert setbacks.endswith(" min. Each fault that leaves the application broken adds about 90 s.")
     assert heading.endswith(" not tested, see --dry-run")
     assert warnings.startswith("Kills and restarts nodes of api, mailer, ads, model, queue and db. ")
-    assert "Fails the disk writes of api, ads and model. A weak service may destroy its files." in warnings
+    assert (
+        "Fails the disk writes of api, ads and model. A service that handles write errors badly may corrupt its files."
+        in warnings
+    )
 
 
 def test_the_whole_plan_says_each_warning_once(capsys: pytest.CaptureFixture[str]) -> None:
@@ -267,7 +270,7 @@ def test_the_whole_plan_says_each_warning_once(capsys: pytest.CaptureFixture[str
     said = capsys.readouterr().out
     assert "Deletes and restarts nodes of db." in said
     assert "  Fails the disk writes of api, ads and model. A weak" in said
-    assert [said.count(words) for words in ("their memory", "destroy its files", "times their rate")] == [
+    assert [said.count(words) for words in ("their memory", "corrupt its files", "times their rate")] == [
         1
     ] * 3
 

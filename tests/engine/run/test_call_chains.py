@@ -148,7 +148,8 @@ def test_a_new_connection_without_a_deadline_is_suspected_once(shop, tmp_path, m
     perform(experiment, service_of(experiment), state, events.extend)
 
     assert [event.data["text"] for event in events if event.data.get("suspicion")] == [
-        "checkout calls shipping over gRPC without a deadline. Only a hang shows whether it gives up."
+        "checkout calls shipping over gRPC without a deadline. "
+        "To see whether these calls ever time out, test them with the fault `hang`."
     ]
 
 

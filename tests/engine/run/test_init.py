@@ -134,7 +134,7 @@ def test_in_a_terminal_nothing_is_changed_without_a_yes(url: str, monkeypatch: p
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     monkeypatch.setattr("builtins.input", lambda _: "")
     assert main(["init", url, *pasted(LOGIN.format(url=url, password="wrong-one"))]) == 2
-    assert "It was not played" in Path("app.yaml").read_text()
+    assert "The journey was not replayed" in Path("app.yaml").read_text()
 
 
 def test_an_existing_file_stays(capsys: pytest.CaptureFixture[str]) -> None:

@@ -106,8 +106,8 @@ def test_a_fault_that_is_made_longer_ends_later_and_is_read_back(done: Asked) ->
 def test_a_fault_is_made_longer_neither_beyond_the_limit_nor_into_another_one(done: Asked) -> None:
     beyond, into = (note.data["text"] for note in done.of("note") if "refused" in note.data["text"])
     assert beyond.startswith("ada asked for")
-    assert "A run may be made longer by" in beyond
-    assert "Another fault begins before" in into
+    assert "A run can be extended by at most" in beyond
+    assert "The extension would overlap the next fault" in into
 
 
 def test_a_recovery_that_is_made_longer_is_waited_for(done: Asked) -> None:
@@ -159,5 +159,5 @@ def test_a_fault_that_was_healed_is_not_made_longer(state: Path, paused: undo.Un
 
 
 def test_a_fault_that_carries_its_own_end_is_refused(state: Path) -> None:
-    assert "fixed at the injection" in FAULTS.get("restart")().why_not_extend({})
+    assert "fixed when it was injected" in FAULTS.get("restart")().why_not_extend({})
     assert FAULTS.get("latency")(delay=0.1).why_not_extend({}) == ""

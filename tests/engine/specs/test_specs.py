@@ -105,9 +105,13 @@ def test_every_spec_has_its_pairs() -> None:
 @pytest.mark.parametrize(
     ("name", "operation", "words"),
     [
-        ("register", op("add", 1), "operation 7: 'add' is no operation of register; there are: read, write"),
+        (
+            "register",
+            op("add", 1),
+            "operation 7: 'add' is not an operation of register; there are: read, write",
+        ),
         ("cas-register", op("cas", 3), r"cas takes \[old, new\], not 3"),
-        ("kv", op("append", 3), "append takes a text"),
+        ("kv", op("append", 3), "append takes a string"),
         ("set", op("read", None, 3), "must answer a list"),
         ("counter", op("add", "x"), "must have a number"),
         ("bank", op("transfer", 3), "transfer takes"),

@@ -69,8 +69,8 @@ def test_the_leader_is_the_leader() -> None:
     [
         (["leader"], "No leader found"),
         (["n9"], "no node called 'n9'"),
-        (["10%"], "hits no node"),
-        ([], "hits no node"),
+        (["10%"], "matches no node"),
+        ([], "matches no node"),
     ],
 )
 def test_whom_it_cannot_hit_is_said(wanted: list[str], part: str) -> None:

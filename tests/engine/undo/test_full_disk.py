@@ -114,7 +114,7 @@ def test_an_actor_ends_with_its_lease(state: Path, sleeper: psutil.Process) -> N
 def test_nothing_is_injected_below_the_minimum_of_free_space(state: Path, sleeper: psutil.Process) -> None:
     small_disk.fill(state)
     node = Node("one", "127.0.0.1:1", control="process", control_params={"pid": sleeper.pid})
-    with pytest.raises(Refused, match=r"Only .* free .* Below 64 MiB, no fault is injected"):
+    with pytest.raises(Refused, match=r"Only .* free .* needs 64 MiB free to inject a fault"):
         undo.prepare(state, "r1", "f0", "pause", Pause(), node, 5)
     assert undo.records(state) == []
 

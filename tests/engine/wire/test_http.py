@@ -110,7 +110,7 @@ async def test_what_is_no_http_is_lost() -> None:
 
     async with serving(handler) as port:
         pool = Http("127.0.0.1", port)
-        with pytest.raises(Lost, match="not an HTTP answer"):
+        with pytest.raises(Lost, match="not an HTTP response"):
             await pool.request("GET", "/")
         await pool.close()
 

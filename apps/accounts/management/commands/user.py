@@ -46,5 +46,5 @@ class Command(BaseCommand):
         if reset_second_factor:
             two_factor.reset(User.objects.get(username=name))
         self.stdout.write(
-            f"login: {name}  password: {password}" if password else f"{name} is a user already."
+            f"login: {name}  password: {password}" if password else f"User {name} already exists."
         )

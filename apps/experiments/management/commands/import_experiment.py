@@ -12,7 +12,7 @@ from engine.errors import EngineError
 
 
 class Command(BaseCommand):
-    help = "Saves the experiment of a file, also one of another tool. A known name gets a new version."
+    help = "Imports an experiment from a file, including files of other tools. If the name exists, it saves a new version."
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", help="the file, or - for standard input")

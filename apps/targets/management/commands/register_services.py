@@ -11,7 +11,7 @@ from engine.target.local_paths import anchored_document
 
 
 class Command(BaseCommand):
-    help = "Adds the services under `targets:` of a file, or changes those of the same name."
+    help = "Adds the services listed under `targets:` in a file. Existing services with the same name are updated."
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", type=Path, help="a YAML file, as `lab up` writes it")

@@ -129,8 +129,12 @@ def counted(observation: Observation, kind: str, *, blamed_elsewhere: bool = Fal
         names = []
         for effect in journey.whole.effects:
             if kind == LOST and effect.still_arriving:
-                reason = f"Effect {effect.name} was still arriving when its time was over"
-                yield NotMeasured(reason, "Raise its `within`, or lower the rate.", is_inconclusive=True)
+                reason = f"Data check {effect.name} was still finding new data when it timed out"
+                yield NotMeasured(
+                    reason,
+                    "Wait longer for the data (`within`), or lower the journey's rate.",
+                    is_inconclusive=True,
+                )
             elif (effect.lost if kind == LOST else effect.duplicated) is not None and all(
                 each.effect is not effect for each in wrong
             ):

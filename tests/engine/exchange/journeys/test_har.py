@@ -79,7 +79,7 @@ def test_a_recording_becomes_a_journey_and_says_what_it_skipped(encoding: str) -
             json.dumps({"log": {"entries": [entry("GET /a.css")]}}),
             "No request found(.|\n)*1 static asset: /a.css",
         ),
-        ('{"info": {"_postman_id": "1"}}', "no curl command, HAR file or OpenAPI document"),
+        ('{"info": {"_postman_id": "1"}}', "not a curl command, HAR file, OpenAPI document"),
     ],
     ids=["cut off", "damaged", "only assets", "other JSON"],
 )

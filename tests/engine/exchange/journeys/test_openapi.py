@@ -82,7 +82,7 @@ def test_operations_are_put_in_order_with_example_values(text: str) -> None:
             {"name": "stored", "get": "/v1/orders?limit=50", "headers": bearer, "find": "items[].reference", "times": "once"}
         ],
     }  # fmt: skip
-    assert "POST /login: Replace {password} by its value." in notes
+    assert "POST /login: Replace {password} with its value." in notes
 
 
 def test_operations_that_are_left_out_are_named() -> None:
@@ -102,5 +102,5 @@ def test_a_schema_that_requires_itself_ends() -> None:
 
 def test_aliases_that_multiply_are_refused() -> None:
     levels = "\n".join(f"a{i + 1}: &a{i + 1} [{', '.join([f'*a{i}'] * 10)}]" for i in range(9))
-    with pytest.raises(BadInput, match="aliases filled in"):
+    with pytest.raises(BadInput, match="aliases are expanded"):
         read(f"openapi: 3.0.0\na0: &a0 x\n{levels}")

@@ -240,7 +240,7 @@ def test_a_drawn_number_stays_a_number_and_makes_a_text_unique(drawn: str, low: 
 @pytest.mark.parametrize("drawn", ["sizes[Math.floor(Math.random() * sizes.length)]", "randomAmount()"])
 def test_a_random_value_that_is_no_text_is_asked_for(drawn: str) -> None:
     one = item(before=f"pm.variables.set('n', {drawn});", body=raw('{"count": {{n}}}'))
-    assert "A request: Replace {n} by its value." in proposed(paste(one), complete=False)[1]
+    assert "A request: Replace {n} with its value." in proposed(paste(one), complete=False)[1]
 
 
 @pytest.mark.parametrize(

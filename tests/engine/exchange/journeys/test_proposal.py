@@ -46,7 +46,7 @@ def test_one_paste_gives_the_login_the_order_and_its_effects() -> None:
             {"name": "mailed", "get": "https://mail.example.test/v1/mails", "verify": False, "times": "once"},
         ],
     }
-    assert notes == ["Headers of the browser or its connection are left out: sec-ch-ua."]
+    assert notes == ["Browser and connection headers are left out: sec-ch-ua."]
 
 
 def test_a_script_says_where_its_values_are() -> None:
@@ -87,7 +87,7 @@ def test_a_login_by_a_form_gets_its_own_cookies_and_csrf_token() -> None:
         "a logout",
         "sent to the nodes of shop",
         "cookies are left out",
-        "Add an effect",
+        "Add a data check",
     ):
         assert any(said in note for note in notes), said
 
@@ -110,7 +110,9 @@ def test_without_a_login_the_session_is_sealed() -> None:
 def test_the_mark_goes_where_any_text_fits(body: str, marked: dict[str, object]) -> None:
     journey, notes = proposed(read(f"curl {URL}/users --json '{body}'"))
     assert journey["steps"][0]["json"] == marked
-    assert any("No field seems to take any text" in note for note in notes) == ("{mark}" not in str(marked))
+    assert any("No field seems to accept free text" in note for note in notes) == (
+        "{mark}" not in str(marked)
+    )
 
 
 def test_a_request_that_changes_data_keeps_its_origin_and_referer() -> None:
@@ -127,7 +129,7 @@ def test_a_request_that_changes_data_keeps_its_origin_and_referer() -> None:
         {"origin": "/", "Referer": "/notes/new"},
         {"Origin": front, "Referer": f"{front}/notes/7"},
     ]
-    assert "Headers of the browser or its connection are left out: referer." in notes
+    assert "Browser and connection headers are left out: referer." in notes
 
 
 @pytest.mark.parametrize(
