@@ -164,9 +164,9 @@ def test_a_message_that_nobody_takes_fails_with_the_last_answer(admin_client: Cl
     ("url", "said"),
     [
         ("nonsense", "Unknown notification URL"),
-        ("file:/etc/passwd", "own host"),
-        ("syslog://", "own host"),
-        ("msteams://a/b/c?template=/etc/passwd", "own host"),
+        ("file:/etc/passwd", "host that runs chaosboard"),
+        ("syslog://", "host that runs chaosboard"),
+        ("msteams://a/b/c?template=/etc/passwd", "host that runs chaosboard"),
         ("json://169.254.169.254/", "metadata address"),
     ],
 )

@@ -202,7 +202,7 @@ def test_a_url_leads_to_its_process_and_any_other_to_a_plain_address() -> None:
     )
     assert (found.service.kind, found.service.connection.path) == ("http", "/health")
     assert serving(f"http://127.0.0.1:{port}").service.nodes[0].control == ""
-    with pytest.raises(BadInput, match="whole URL"):
+    with pytest.raises(BadInput, match="full URL"):
         serving("localhost:80")
 
 
