@@ -89,7 +89,7 @@ TABLE: Table = {
     journey_result.EffectResult: Fields(
         "name times verdict headline acknowledged found lost duplicated marks last_found_at "
         "missing_since vanished still_arriving requires partial missing lost_without_fault "
-        "stalled delay least_delay usual_delay within why_not_counted"
+        "stalled delay least_delay usual_delay within why_not_counted store"
     ),
     journey_result.WrongMark: Fields("mark kind at time found acknowledged fault trace_id"),
     call_result.CallsUnderFault: Fields(
