@@ -58,7 +58,9 @@ def reveal(stored: str) -> str:
                 "Use another variable.",
             )
         if name not in os.environ:
-            raise Refused(f"The environment variable {name}, which holds a password, is not set.", "Set it.")
+            raise Refused(
+                f"The environment variable {name}, which holds a password, is not set.", "Set the variable."
+            )
         return os.environ[name]
     if stored.startswith(FROM_FILE):
         path = Path(stored.removeprefix(FROM_FILE))

@@ -257,7 +257,7 @@ def extend(assessment: Assessment) -> None:
     ):
         raise Refused(f"Can't continue assessment {assessment.pk}: some of its runs were deleted.", ANEW)
     if (action := course.next_action(plan, tries)).kind == course.DONE:
-        why = action.text or "Its remaining steps would leave the application broken again. Fix that first."
+        why = action.text or "The remaining steps would break the application again. Fix that defect first."
         raise Refused(f"Can't continue assessment {assessment.pk}.", why)
     kept = {name: getattr(assessment, name) for name in _RESULT}
     assessment.before_continue = kept | {

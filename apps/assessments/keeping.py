@@ -29,7 +29,9 @@ def end_with_service(target: Target) -> None:
     """Deletes what no list offers to delete. Findings of other entry services that name it stay. Raises Refused."""
     for assessment in Assessment.objects.filter(state__in=Assessment.ACTIVE).only("involved"):
         if any(service["key"] == target.pk for service in assessment.involved):
-            raise Refused(f"{target.name} is part of assessment {assessment.pk}.", "Stop that first.")
+            raise Refused(
+                f"{target.name} is part of assessment {assessment.pk}.", "Stop that assessment first."
+            )
     if target.experiments.filter(schedules__isnull=False).exists():
         raise Refused(f"{target.name} has a scheduled assessment.", "Delete the schedule first.")
     if target.runs.listed().exists():

@@ -150,7 +150,7 @@ def refuse_other_environment(service: Target, entry: Target) -> None:
     if service.environment_id != entry.environment_id:
         raise Refused(
             f"{service.name} is in environment {service.environment}, not in {entry.environment}.",
-            "Assess it there.",
+            "Assess it in its own environment.",
         )
 
 

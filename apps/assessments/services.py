@@ -125,7 +125,7 @@ def begin(
 def _refuse_now(target: Target) -> None:
     refuse_while_halted("Assessment")
     if why := guard_rails.why_not_at(timezone.now(), target.environment):
-        raise Refused(f"Assessment not started: {why}", "Try again then.")
+        raise Refused(f"Assessment not started: {why}", "Try again during those hours.")
 
 
 def _same_request(new: Assessment) -> Assessment | None:
@@ -302,7 +302,7 @@ def _without_new_kills(prepared: Planned, row: Finding, question: str) -> Planne
     limited = agreed_kills.limited(prepared, agreed, remedy)
     left_out = {gap.question for gap in limited.plan.not_tested if gap.remedy == remedy}
     if not limited.plan.steps or question in left_out:
-        raise Refused("Can't verify the fix: that now needs a further kill, stop or restart.", remedy)
+        raise Refused("Can't verify the fix: the test now needs an additional kill, stop or restart.", remedy)
     return limited
 
 

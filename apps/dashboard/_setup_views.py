@@ -31,7 +31,10 @@ class RecordingForm(forms.Form):
     text = forms.CharField(
         label="curl commands",
         required=False,
-        help_text="A request that stores data, after its login if it needs one. Browsers offer “Copy as cURL”.",
+        help_text=(
+            "Paste a request that stores data, preceded by the login request if it needs one. "
+            "Browsers offer “Copy as cURL”."
+        ),
         widget=forms.Textarea(
             CODE | {"rows": 4, "placeholder": "curl http://localhost:8000/orders -d note=hello"}
         ),

@@ -288,7 +288,9 @@ class EditorForm(forms.Form):
             "pulse", "Switch the fault on and off, for example 2s on, 3s off.", "2s on, 3s off"
         )
         self.fields[f"step-{step}-moments"] = text_field(
-            "random moments", "Random start times, for example 3 of 2s.", "3 of 2s"
+            "random moments",
+            "Injects the fault at random times. For example, “3 of 2s” means three times for 2 s each.",
+            "3 of 2s",
         )
         self.fields[f"step-{step}-until"] = text_field(
             "until",

@@ -235,7 +235,7 @@ def expectations(experiment: Experiment) -> str:
     if conditions := _conditions(experiment.expect):
         sentences = [f"Pass if {join(conditions)}."]
     elif experiment.steady_state:
-        sentences = ["Pass if the steady state returns."]
+        sentences = ["Pass if the service returns to steady state."]
     else:
         return "No expectations set: the result will be inconclusive."
     services: dict[str, list[str]] = {}  # by their limits in words

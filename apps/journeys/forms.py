@@ -81,7 +81,7 @@ class JourneyForm(forms.Form):
         label="Name", help_text="What the journey creates, for example “order”.", required=False
     )
     rate = _text("Rate", "How often a run sends the journey.", "5/s")
-    timeout = _text("Timeout", "For each request.", "5s")
+    timeout = _text("Timeout", "Applies to each request.", "5s")
     monitor = _text("Monitoring interval", "From 5s to 24h. Leave empty to send it only during runs.", "Off")
     rest = _rest()
 

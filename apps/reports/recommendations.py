@@ -70,7 +70,9 @@ def _ending(result: Result) -> Iterator[Advice]:
         names = text.join(list(dict.fromkeys(each.service or result.target for each in result.stopped)))
         yield Advice(f"Restart {names} before the next run.")
     elif result.clean is False:
-        yield Advice("The service is not as before the run. Repair it before the next one.")
+        yield Advice(
+            "The service has not returned to its state before the run. Repair it before you run again."
+        )
     if any(fault.untested for fault in result.faults):
         yield Advice(
             "A fault did not take effect. Check its nodes and parameters, and that traffic reaches it."

@@ -83,7 +83,7 @@ def request_run(
     if refused := guard_rails.problems(definition, experiment.target.environment):
         raise Refused(f"Run not started: {refused[0].message}")
     if why := guard_rails.why_not_at(timezone.now(), experiment.target.environment):
-        raise Refused(f"Run not started: {why}", "Try again then.")
+        raise Refused(f"Run not started: {why}", "Try again during those hours.")
     rights.refuse_unlisted([*of_experiment(definition), *experiment.target.privileges()])
     site = _site_for_all(experiment.target, others)
     rights.refuse_unlisted(privilege for service in others for privilege in service.privileges())

@@ -41,7 +41,9 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
         raise BadInput([Problem("runs", f"Enter a number from 1 to {MAX_RUNS}.")])
     version, environment = experiment.current, experiment.target.environment
     if version is None or not version.document.get("faults"):
-        raise Refused(f"{experiment.name} has no faults to choose from.", "Add some first.")
+        raise Refused(
+            f"{experiment.name} has no faults to choose from.", "Add faults to the experiment first."
+        )
     if why := why_not_searchable(version.to_engine().faults):
         raise Refused(why)
     other_services.checked(version, experiment.target)

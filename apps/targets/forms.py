@@ -104,7 +104,10 @@ class NodeForm(forms.Form):
     upstream = forms.CharField(
         required=False,
         label="Upstream",
-        help_text="For network faults without root: a proxy listens at Address and forwards here.",
+        help_text=(
+            "The node's real address. "
+            "A proxy listens at Address and forwards here, which allows network faults without root."
+        ),
         widget=forms.TextInput(attrs={"placeholder": "127.0.0.1:12379", "autocomplete": "off"}),
     )
 
@@ -214,7 +217,7 @@ class TargetForm(forms.Form):
     optional = forms.MultipleChoiceField(
         required=False,
         label="Optional dependencies",
-        help_text="This service should keep working while these are down.",
+        help_text="This service should keep working while these dependencies are down.",
         widget=forms.CheckboxSelectMultiple,
     )
     look_every = forms.CharField(

@@ -91,7 +91,10 @@ def update_backend(target: Target, shown: str, by: By) -> None:
     """Moves the service to the Docker engine or cluster that its page has `shown`. Raises as `save_target`."""
     update = _backends.offered_update(target)
     if update is None or not shown or update.destination != shown:
-        raise Refused("The context has changed since the page was loaded.", "Check it, and try again.")
+        raise Refused(
+            "The Docker or Kubernetes context has changed since the page was loaded.",
+            "Check it, and try again.",
+        )
     unchanged = dict.fromkeys(("max_down", "depends_on", "optional"))
     document = {**update.service.to_dict(), **unchanged, "description": target.description}
     save_target(document, instance=target, by=by)

@@ -23,7 +23,7 @@ FIELDS = {
     "rate": {**TEXT, "description": "how often a run sends the journey, for example 5/s"},
     "timeout": {**TEXT, "description": "timeout of each request, for example 5s"},
     "setup": {**REQUESTS, "description": "requests that log a virtual user in"},
-    "steps": {**REQUESTS, "description": 'requests of one pass, such as {"get": "/orders"}'},
+    "steps": {**REQUESTS, "description": 'the journey\'s requests, such as {"get": "/orders"}'},
     "effects": {**REQUESTS, "description": "data checks: where the test IDs must arrive"},
     "monitor": {**TEXT, "description": "interval of monitoring, for example 1m; not monitored without it"},
 }

@@ -41,7 +41,7 @@ def notes(hidden: dict[str, list[str]], journeys: Sequence[Played]) -> Iterator[
     for caller, called in hidden.items():
         yield (
             f"{caller} called {join(called)} during the recording, but not during the replay. "
-            "A cache probably hides the call, unless a request that was left out made it. "
+            "Either a cache hides the call, or it came from a request that was left out. "
             f"To get past a cache, put {MARK} into the path{_example(journeys)}."
         )
 

@@ -4,7 +4,7 @@ from argparse import PARSER, ArgumentParser
 from pathlib import Path
 
 OUTPUT = Path("app.yaml")
-STATUSES = ("ready", "the journey failed", "the journey was not played", "bad input")
+STATUSES = ("ready", "the journey failed", "the journey was not replayed", "bad input")
 
 
 def add_to_init(parser: ArgumentParser) -> None:

@@ -236,7 +236,9 @@ class _Replay:
             changes.append(
                 (
                     script,
-                    choice._replace(why="since simultaneous requests would disturb each other").apply(script),
+                    choice._replace(why="since simultaneous requests would conflict with each other").apply(
+                        script
+                    ),
                 )
             )
         if await self._adopt_if_overlap_works(changes):
@@ -257,7 +259,7 @@ class _Replay:
                 return error
         users = max(self.document.get("users", 0), SEPARATE_USERS)
         self.document |= {"users": users, "rate": "1/s"}
-        why = "Simultaneous journeys of one user disturb each other, as in a shared cart."
+        why = "The journey conflicts with itself when one user sends it twice at once, as with a shared cart."
         self.notes.append(Problem("", f"{why} The journey now has {users} users and a rate of 1/s."))
         return ""
 

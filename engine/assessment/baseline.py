@@ -279,7 +279,7 @@ def _still_open(finding: Finding, report: Report) -> NotTested | None:
         why, remedy = "this version has no such rule", "Install its plug-in, or upgrade chaosboard."
     elif (proof := clean_runs.proof(finding, report.clean_runs)).situation and proof.passes:
         why = f"it was {text.uncapitalize(proof.summary)}. {proof.reason.removesuffix('.')}"
-        remedy = "To prove a fix, use --verify. If that can't tell, raise the rate of the journey."
+        remedy = "To prove a fix, use --verify. If the result is inconclusive, raise the rate of the journey."
     elif finding.step in report.tested:
         why, remedy = (
             "no run could rule it out",

@@ -128,7 +128,7 @@ def _upcoming(plan: Plan, record: Record) -> Action:
             if record.may_repeat(step := plan.step(key)) and not record.breaks(step):
                 return Action(RUN, step, "Repeats the test to confirm a surprising result.")
     if unproven := _unproven(plan, record):
-        return Action(RUN, unproven, "Again, to rule out luck.")
+        return Action(RUN, unproven, "Repeats the test to rule out luck.")
     if (calls := _undecided_calls(plan, record)) and (plan.has_baseline or not _has_defect(plan, record)):
         return Action(RUN, calls, "Tests the single calls that have no result yet.")
     return Action(RUN, load) if (load := _next_load(plan, record)) else Action(DONE)

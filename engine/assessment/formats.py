@@ -223,7 +223,7 @@ def issue(finding: Finding, url: str = "") -> str:
         "Severity": f"{finding.severity} {finding.class_}",
         "Location": finding.location and with_code(f"`{finding.location}`"),
         "Journeys": plain(", ".join(finding.journeys)),
-        "Marks": plain(", ".join(finding.marks)),
+        "Test IDs": plain(", ".join(finding.marks)),
         "Run": plain(finding.run),
         "Details": url and autolink(url),
         "Run again": finding.step

@@ -93,7 +93,7 @@ class _Check:
             return self._search()
         if not zones(c, self.words).violated and _is_sequential_per_process(c):
             order = self._any_order() if self.checker.certify else None
-            return self._held(order, ", and that of the clock is one")
+            return self._held(order, ", including the real-time order")
         if len(self.order.unwritten):
             return self._violated("no client wrote what it read", self.order.unwritten[:1].tolist())
         if cycle := any_cycle(self.order.graph, c.invoked):

@@ -30,7 +30,9 @@ class Staleness(Checker):
 
     spec: str = param("register", help="Data model.", choices=tuple(WORDS))
     within: float | None = param(None, unit="duration", help="Maximum age of a read. Default: no limit.")
-    versions: int | None = param(None, help="Maximum number of newer values. Default: no limit.", least=0)
+    versions: int | None = param(
+        None, help="How many writes a read may lag behind. Default: no limit.", least=0
+    )
 
     def check(self, history: History) -> Judgement:
         refuse_others(history.columns, self.spec, SPECS.get(self.spec).names)

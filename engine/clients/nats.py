@@ -44,7 +44,7 @@ class Nats(Client):
     and add read first, then write only if the revision is unchanged.
     """
 
-    replicas_of: int = param(3, help="Number of replicas of the bucket.", least=1, most=5)
+    replicas_of: int = param(3, help="Number of replicas of the key-value bucket.", least=1, most=5)
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
     libraries: ClassVar[tuple[str, ...]] = ("nats",)
 

@@ -134,7 +134,7 @@ def find(target: Target) -> Target:
     if not found and not target.nodes:
         raise Refused("The selector matches nothing.", "Start the service, or change the selector.")
     if not target.nodes and (why := selector.why_incomplete(found)):
-        raise Refused(why, "Start it, or change the selector.")
+        raise Refused(why, "Start the service, or change the selector.")
     nodes = found or tuple(node.gone() for node in target.nodes)
     return replace(target, nodes=nodes, kind=kind, selector={next(iter(target.selector)): dump(selector)})
 

@@ -151,7 +151,7 @@ class Servers(Connected):
             except EngineError:
                 continue
         if not votes:
-            raise Unreachable("None of the Sentinels answers.", "Are they running?")
+            raise Unreachable("None of the Sentinels answers.", "Check that they are running.")
         place, number = votes.most_common(1)[0]
         said = f"{number} of {len(captured['sentinels'])} Sentinels"
         return (place if 2 * number > len(captured["sentinels"]) else None), said

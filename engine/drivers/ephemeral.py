@@ -36,7 +36,7 @@ RIGHTS = (("patch", "pods/ephemeralcontainers"), ("get", "pods/exec"), ("create"
 class Ephemeral(RemoteDriver):
     """An ephemeral container in a Kubernetes pod. Included with pods for which an image is named."""
 
-    image: str = param(privilege="program", help="Image of chaosboard.")
+    image: str = param(privilege="program", help="The chaosboard image to run in the pod.")
     context: str = param("", help="Default: the current context of the kubeconfig file.")
     kubeconfig: str = param(
         "", privilege="program", help="Default: the cluster that chaosboard runs in, or else ~/.kube/config."

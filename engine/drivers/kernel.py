@@ -137,7 +137,7 @@ class Kernel(QueuedPackets):
         if found and not blocked:
             raise Refused(
                 f"Can't cut {node.name} off from the coordinator at {join(found)}: other programs call that port too.",
-                "Set `coordinator: keep`, and add a partition with `to`.",
+                "Set `coordinator: keep`, and add a second partition whose `to` names the coordinator.",
             )
         return {**captured, "coordinators": blocked, "electors": cutting.capture(node, captured)}
 

@@ -83,7 +83,7 @@ class _Reader:
     def close(self) -> Draft:
         for definition in self.unused.values():
             self.draft.note(
-                definition, "Defines a fault without a target. Import the ChaosEngine that uses it."
+                definition, "This file defines a fault without a target. Import the ChaosEngine that uses it."
             )
         return self.draft.close(*self.documents)
 

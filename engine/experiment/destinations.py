@@ -48,7 +48,7 @@ def problems(experiment: Experiment) -> list[Problem]:
             Problem(f"faults.{i}", why) for i, s in planned if not s.fault.takes_over or s.rhythm or s.until
         ]
     if not any(step.fault.destination for step in experiment.faults):
-        why = "Needs a fault on outgoing calls. Add `to` to a fault, or remove this limit."
+        why = "This limit needs a fault on outgoing calls. Add `to` to a fault, or remove this limit."
         limits = (name for name in CALL_LIMITS if getattr(experiment.expect, name) is not None)
         found += [Problem(f"expect.{name}", why) for name in limits]
     return found

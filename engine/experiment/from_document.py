@@ -119,7 +119,8 @@ class ExperimentReader(Reader):
                 self.bad(f"{where}.service", f"{step.service!r} is not described under `targets`")
             if step.during and not recovery.after_each:
                 self.bad(
-                    f"{where}.during", "Needs `recovery.after_each`. Set it, or overlap the faults with `at`."
+                    f"{where}.during",
+                    "This setting needs `recovery.after_each`. Set it, or overlap the faults with `at`.",
                 )
         result = make(
             name=name,
@@ -324,7 +325,10 @@ class ExperimentReader(Reader):
             elif step.during and before:
                 step = replace(step, at=before.at)
                 if before.rhythm:
-                    why = f"The fault before this one repeats. Remove its `{before.rhythm.key}`, or `during`."
+                    why = (
+                        "The fault before this one repeats. "
+                        f"Remove `{before.rhythm.key}` from that fault, or remove `during` from this one."
+                    )
                     self.bad(f"{where}.during", why)
             placed[where] = before = step
         return placed
@@ -383,7 +387,7 @@ class ExperimentReader(Reader):
         timeout = self.seconds(data, "timeout", "recovery", 60.0, least=0.1)
         stable = self.seconds(data, "stable", "recovery", min(5.0, timeout), least=0.1)
         if stable > timeout:
-            self.bad("recovery.stable", "Must not be longer than the timeout.")
+            self.bad("recovery.stable", "This value must not be longer than the timeout.")
         after_each = self.yes_no(data.get("after_each"), "recovery.after_each")
         return Recovery(timeout, stable, after_each, self.seconds(data, "redelivery", "recovery", 0.0))
 

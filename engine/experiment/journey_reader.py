@@ -110,7 +110,10 @@ class JourneyReader(Reader):
 
     def check_ids(self, effect: Effect, journey: Journey, where: str) -> None:
         if effect.by and effect.by not in journey.ids_of(effect):
-            self.bad(f"{where}.by", f"No step keeps “{effect.by}”. Keep it, as in keep: {{id: order.id}}.")
+            self.bad(
+                f"{where}.by",
+                f"No step keeps “{effect.by}” from its response. Add it to a step, for example keep: {{id: order.id}}.",
+            )
         if journey.has_own_pages(effect) and not (effect.find or effect.may_repeat):
             self.bad(
                 f"{where}.times",
@@ -130,7 +133,7 @@ class JourneyReader(Reader):
     def at_most(self, most: int, raw: object, where: str) -> list[tuple[str, Any]]:
         items = self.items(raw, where)
         if len(items) > most:
-            self.bad(where, f"Has {len(items):,} entries. Use at most {most}.")
+            self.bad(where, f"The list has {len(items):,} entries. Use at most {most}.")
         return items[:most]
 
     def text(self, data: Json, key: str, where: str) -> str:

@@ -36,7 +36,7 @@ def accept(data: object, lines: Lines | None = None) -> Experiment:
 def _too_long(data: Mapping[str, object]) -> dict[str, str]:
     """What is wrong, by the place of each list that is too long."""
     found = {
-        key: f"Has {len(entries):,} {noun}. Use at most {MAX_ENTRIES}."
+        key: f"The list has {len(entries):,} {noun}. Use at most {MAX_ENTRIES}."
         for key, noun in LISTS.items()
         if isinstance(entries := data.get(key), list) and len(entries) > MAX_ENTRIES
     }

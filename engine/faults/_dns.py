@@ -38,7 +38,7 @@ class _DnsFault(Fault):
     grace: float = param(
         5.0,
         unit="duration",
-        help="Grace period before SIGKILL, at most 2s at rollback.",
+        help="Grace period before SIGKILL. During the rollback it is at most 2s.",
     )
     back_within: float = param(15.0, unit="duration", help="Timeout for a restart.")
 

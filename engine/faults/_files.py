@@ -40,7 +40,7 @@ class OnData(Fault):
     grace: float = param(
         5.0,
         unit="duration",
-        help="Grace period before SIGKILL, at most 2s at rollback.",
+        help="Grace period before SIGKILL. During the rollback it is at most 2s.",
     )
     watch: float = param(1.0, unit="duration", help="How long the node must stay up after it starts.")
 
@@ -51,7 +51,9 @@ class OnData(Fault):
     def rehearse(self, target: Target) -> None:
         """Checks what holds on any host. A run checks the directory itself when its workload has started."""
         if self.directory != FOUND_LATER and not os.path.isabs(self.directory):
-            raise Refused(f"The directory {self.directory} is not an absolute path.", "Begin it with /.")
+            raise Refused(
+                f"The directory {self.directory} is not an absolute path.", "Start the path with /."
+            )
 
     def capture(self, driver: Any, node: Node) -> Captured:
         written = Path(self.directory.replace("{node}", node.name))

@@ -29,7 +29,7 @@ class ClockStrobe(_ClockFault):
     title = "Jumping clock"
     traits = FaultTrait.MAY_END_NODE
 
-    every: float = param(1.0, unit="duration", help="Time between two jumps.", least=0.01)
+    every: float = param(1.0, unit="duration", help="Time between two jumps of the clock.", least=0.01)
 
     def line(self, nodes: Sequence[str]) -> str:
         by, every = units.show(self.by, "duration"), units.show(self.every, "duration")

@@ -19,7 +19,7 @@ class Corrupt(_ShapingFault):
 
     title = "Corrupted traffic"
 
-    share: float = param(0.01, unit="share", help="Share of corrupted chunks.", most=1.0)
+    share: float = param(0.01, unit="share", help="Share of data chunks to corrupt.", most=1.0)
 
     needs: ClassVar[Needs] = Either((Network, Redirect, Shaping, (Packets, Queueing)))
 

@@ -54,7 +54,7 @@ class Cpu(Fault):
         here, host = _processors(), os.uname().nodename
         loaded = float(sum(captured.get("load", 0) for _, captured in others))
         if self._workers() > here:
-            raise Refused(f"{host} has {here} processors, not {self.workers}.", "Load fewer.")
+            raise Refused(f"{host} has {here} processors, not {self.workers}.", "Use fewer cores.")
         load = self.load * self._workers()
         if loaded and loaded + load > here:
             raise Refused(

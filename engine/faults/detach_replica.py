@@ -28,7 +28,7 @@ class DetachReplica(Fault):
         "stops the replicas",
     )
 
-    nodes: list[str] = param(["followers"], unit="names", help="Followers, or names of replicas.")
+    nodes: list[str] = param(["followers"], unit="names", help="Enter `followers`, or the names of replicas.")
 
     breaks: ClassVar[Part] = "Cluster"
     continuous: ClassVar[bool] = True

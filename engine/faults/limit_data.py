@@ -13,7 +13,11 @@ class LimitData(_LinkFault):
 
     title = "Truncated transfers"
 
-    size: float = param(1024.0 * 1024.0, unit="size", help="Bytes per connection and direction.")
+    size: float = param(
+        1024.0 * 1024.0,
+        unit="size",
+        help="How many bytes a connection may carry in each direction before it is closed.",
+    )
 
     def line(self, nodes: Sequence[str]) -> str:
         return f"close connections {self.whom(nodes)} after {units.show(self.size, 'size')}"

@@ -26,7 +26,7 @@ class LockTable(Fault):
     wording = Wording(of_nodes="locked")
     data_warning = DataWarning("locks", "The writes of all clients are blocked during the fault.")
 
-    nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
+    nodes: list[str] = param(["leader"], unit="names", help="Enter `leader`, `all` or node names.")
     table: str = param("", help="Table, as in orders or shop.orders. Leave empty for Redis.")
     database: str = param("", help="Database. Default: the database of the service's connection.")
 

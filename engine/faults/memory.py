@@ -39,7 +39,7 @@ class Memory(Fault):
     wording = Wording(of_nodes="short of memory")
     traits = FaultTrait.EXHAUSTS_MEMORY
 
-    size: float | None = param(None, unit="size", help="Amount of memory to take.", least=2**20)
+    size: float | None = param(None, unit="size", help="Amount of memory to use up.", least=2**20)
     share: float | None = param(
         None,
         unit="share",

@@ -48,7 +48,7 @@ class ReadOnly(Fault):
         "changes a setting",
     )
 
-    nodes: list[str] = param(["leader"], unit="names", help="Leader, all, or node names.")
+    nodes: list[str] = param(["leader"], unit="names", help="Enter `leader`, `all` or node names.")
     user: str = param(
         "",
         help="The application's user. Default: the service's login, or in MySQL all users of the database.",

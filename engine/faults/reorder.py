@@ -15,7 +15,7 @@ class Reorder(_ShapingFault):
     title = "Reordered packets"
 
     share: float = param(0.1, unit="share", help="Share of delayed packets.", most=1.0)
-    delay: float = param(0.01, unit="duration", help="Delay of these packets.", most=60.0)
+    delay: float = param(0.01, unit="duration", help="How long the selected packets are delayed.", most=60.0)
 
     def line(self, nodes: Sequence[str]) -> str:
         share, delay = units.show(self.share, "share"), units.show(self.delay, "duration")

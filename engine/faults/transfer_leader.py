@@ -33,7 +33,9 @@ class TransferLeader(Fault):
     title = "Leader change"
     data_warning = DataWarning("changes the leader of", "All clients must reconnect.", "changes the leader")
 
-    nodes: list[str] = param(["leader"], unit="names", help="Leader, or the name of the current leader.")
+    nodes: list[str] = param(
+        ["leader"], unit="names", help="Enter `leader`, or the name of the node that is the leader now."
+    )
     to: str = param("", help="New leader, by its name in the service. Default: any.")
     back: bool = param(False, help="Make the old leader the leader again at the end.")
 

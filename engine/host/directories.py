@@ -20,7 +20,7 @@ HOST_DIRECTORIES = ("/var/lib", "/var/log", "/var/cache", "/var/spool", "/var/tm
 def check(directory: Path, largest: float) -> int:
     """The bytes in `directory`. Raises Refused where a fault must not or cannot damage it."""
     if not directory.is_absolute():
-        raise Refused(f"{directory} is not an absolute path.", "Begin it with /.")
+        raise Refused(f"{directory} is not an absolute path.", "Start the path with /.")
     if not directory.is_dir():
         raise Refused(f"There is no directory {directory} on this host.", "Check the path.")
     if why := _precious(directory):

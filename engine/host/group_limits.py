@@ -66,7 +66,7 @@ def refuse_more(had_cpu: float | None, had_memory: int | None, cpu: float | None
 def lower(limits: Captured, cpu: float | None, memory: int | None) -> None:
     """Allows `cpu` processors and `memory` bytes; None leaves a limit as it is. Raises Refused."""
     if memory is not None and memory < MIN_MEMORY:
-        raise Refused("A container needs at least 6 MiB of memory.", "Allow more.")
+        raise Refused("A container needs at least 6 MiB of memory.", "Raise the limit.")
     if cpu is not None:
         file = Path(limits["cpu"]["file"])
         period = int(

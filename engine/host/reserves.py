@@ -51,7 +51,7 @@ def refuse_memory(size: float, taken: float = 0.0, *, whole_host: bool = False) 
         raise Refused(
             f"{about(size)} of memory cannot be taken: {about(available)} are available on this host, and "
             f"{about(memory_kept())} must remain (a tenth of it, at least 256 MiB).",
-            "Take less.",
+            "Use a smaller size.",
         )
 
 
@@ -91,7 +91,7 @@ def refuse_disk(path: Path, size: float) -> None:
     """Raises Refused where writing `size` bytes to `path` would leave too little disk space."""
     free, kept = disk_free(path), disk_kept(path)
     if size > free:
-        raise Refused(f"{about(size)} do not fit into {path}: {about(free)} are free.", "Take less.")
+        raise Refused(f"{about(size)} do not fit into {path}: {about(free)} are free.", "Use a smaller size.")
     if free - size < kept:
         raise Refused(
             f"{path} shares a file system with chaosboard's state, so {about(kept)} must remain free "

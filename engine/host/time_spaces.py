@@ -22,7 +22,8 @@ def refuse(offset: float) -> None:
     """Raises Refused where a process cannot get a monotonic clock that is `offset` seconds off."""
     if not os.path.exists("/proc/self/ns/time"):
         raise Refused(
-            "This kernel has no time namespaces, so a monotonic clock cannot be set.", "It takes Linux 5.6."
+            "This kernel has no time namespaces, so a monotonic clock cannot be set.",
+            "This needs Linux 5.6 or later.",
         )
     if mounts.why_not_mount():
         raise Refused("Setting a monotonic clock needs root (CAP_SYS_ADMIN), and chaosboard runs without it.")

@@ -80,7 +80,7 @@ class Redis(Kind):
             WAITS_FOR_REPLICA,
             "after each write, and check how many replicas have it",
             note="`min-replicas-to-write` only limits the loss.",
-            if_set="Check that `WAIT` counts enough replicas. One that had not confirmed these writes can take over.",
+            if_set="Check that `WAIT` counts enough replicas. A replica that had not confirmed these writes can take over.",
             is_proven=True,
         ),
         Safeguard(

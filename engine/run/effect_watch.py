@@ -92,7 +92,7 @@ class EffectWatch:
                         f"{counts.count(0)} of {len(counts)} test IDs" if any(counts) else "every test ID"
                     )
                     raise EngineError(
-                        f"{subject} lacks {missing} after {text.limit(patience, 'duration')}.",
+                        f"{subject} did not find {missing} after {text.limit(patience, 'duration')}.",
                         "Check its query and paging, or raise `within` to wait longer for the data.",
                     )
             await _pause_after(began)

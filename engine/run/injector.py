@@ -549,7 +549,7 @@ class Injector:
         if why := next((why for r in window.records if (why := undo.why_not_extend(r))), ""):
             raise Refused(f"{window.line} cannot be extended: {why}")
         if any(self._due(planned) < end for planned in self._planned()):
-            raise Refused("The extension would overlap the next fault.", "Ask for less.")
+            raise Refused("The extension would overlap the next fault.", "Request a shorter extension.")
         window.records = [undo.extend(self.state, r, seconds) for r in window.records]
         window.ends = end
         window.seconds += seconds

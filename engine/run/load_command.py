@@ -58,7 +58,9 @@ class LoadProcess:
             last = self._recorded["output"].rpartition("\n")[2].strip()[:MAX_ERROR]
             raise EngineError(
                 f"{self._load.program} ended in the baseline with {ending(status)}.",
-                f"Its last line: `{last}`." if status and last else "Let it run until the faults are over.",
+                f"Its last line: `{last}`."
+                if status and last
+                else "Make the command run until the faults are over.",
             )
 
     def wait(self, announce: Callable[[str], None], tick: Callable[[], None]) -> None:

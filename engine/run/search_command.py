@@ -26,7 +26,7 @@ def search(arguments: Any) -> int:
     definition = read(arguments.file)
     target = service_of(definition)
     if not definition.faults:
-        raise BadInput([Problem("faults", "Add the faults to choose from.")])
+        raise BadInput([Problem("faults", "Add the faults that the search can choose from.")])
     if why := why_not_searchable(definition.faults):
         raise BadInput([Problem("faults", why)])
     planned = with_found_nodes(definition)

@@ -350,7 +350,9 @@ def _logs(value: object, where: str, problems: list[Problem]) -> bool | tuple[st
         problems.append(Problem(where, "Enter false or a list of files, as in [/var/log/shop/*.log]."))
         return True
     if len(paths) > MAX_LOG_FILES:
-        problems.append(Problem(where, f"Has {len(paths)} files. Use at most {MAX_LOG_FILES}, or a glob."))
+        problems.append(
+            Problem(where, f"The list has {len(paths)} files. Use at most {MAX_LOG_FILES}, or a glob.")
+        )
     if any("**" in path for path in paths):
         problems.append(Problem(where, "** is not supported. Use one * for each folder."))
     return tuple(dict.fromkeys(path.strip() for path in paths if path.strip())) or True
@@ -389,7 +391,7 @@ def kind_of(nodes: Sequence[Node], kind: str) -> str:
 def why_too_many_nodes(nodes: object, before: int = 0) -> str:
     """Why a service can't have this list of nodes; "" where it can. It may keep the number that it had `before`."""
     if isinstance(nodes, list | tuple) and len(nodes) > max(MAX_NODES, before):
-        return f"Has {len(nodes):,} nodes. Use at most {MAX_NODES}, or split the service."
+        return f"The service has {len(nodes):,} nodes. Use at most {MAX_NODES}, or split the service."
     return ""
 
 
@@ -481,7 +483,7 @@ def sealed_driver(driver: str, params: Mapping[str, object]) -> Json:
 
 def _why_address_needed(node: Mapping[str, object], has_driver: bool, kind: str) -> str:
     if node.get("upstream"):
-        return "A link needs an address to listen on. Write host:port, or remove the upstream."
+        return "The link proxy needs an address to listen on. Write host:port, or remove the upstream."
     if kind not in (WORKER, "tcp"):
         return f"Write host:port, as in 127.0.0.1:8080. For a service without a port, use the type {WORKER}."
     if not has_driver:

@@ -538,7 +538,7 @@ class Act(Protocol):
 
 
 WORDS: dict[type, str] = {
-    Kill: "kill", KeepDown: "keep down", Pause: "pause", Restart: "restart", Network: "disturb the link of",
+    Kill: "kill", KeepDown: "keep down", Pause: "pause", Restart: "restart", Network: "inject network faults into",
     Redirect: "redirect the connections of", Calls: "reach the outgoing calls of",
     Packets: "block the packets of", Filter: "cut single ports of", Shaping: "delay or change the packets of",
     Host: "work on the host of", Family: "find the processes of", Pids: "find the processes of",

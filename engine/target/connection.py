@@ -74,7 +74,9 @@ class Connection:
     )
     manager_login: str = param("", secret=True, help="Login of Patroni's API, as user:password.")
     port_only: bool = param(False, help="Check only that the port is open, which needs no login.")
-    leader: Json = param({}, nested=LeaderRequest, help="How the nodes of an HTTP service show their leader.")
+    leader: Json = param(
+        {}, nested=LeaderRequest, help="How the nodes of an HTTP service report their leader."
+    )
     requests: Json = param(
         {}, nested=DataRequests, help="How workloads write to an HTTP service and read from it."
     )
@@ -206,7 +208,7 @@ def _context(
     except (OSError, ssl.SSLError) as error:
         files = " and ".join(path for path in (ca, certificate, key) if path)
         why = error.strerror or str(error)
-        raise Refused(f"The certificates in {files} can't be used: {why}.", "Give PEM files.") from None
+        raise Refused(f"The certificates in {files} can't be used: {why}.", "Use PEM files.") from None
     if not verify:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

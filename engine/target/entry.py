@@ -25,7 +25,9 @@ def split_entry(entry: str) -> tuple[str, Json]:
         return entry, {}
     kind, address, given = connections.from_url(entry)
     if "@" in entry or given.keys() - _OWN:
-        raise ValueError("The entry address has a login. Remove it: the login of the connection is used.")
+        raise ValueError(
+            "The entry address contains a login. Remove it, because the login from the connection settings is used."
+        )
     if any(tls for other, _, tls in connections.SCHEMES.values() if other == kind):
         given = {"tls": False, **given}  # as http:// beside https://; postgres:// says nothing of TLS
     replace(Connection(), **given)

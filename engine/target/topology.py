@@ -125,7 +125,9 @@ class Topology:
         """
         names = [node.name for node in target.nodes]
         if CLIENTS in names:
-            raise Refused(f"A node of {target.name} has the name {CLIENTS}.", "Rename it to block links.")
+            raise Refused(
+                f"A node of {target.name} has the name {CLIENTS}.", "Rename the node before you block links."
+            )
         if len(names) < (least := KINDS[self.kind].least):
             have = count(len(names), "node")
             raise Refused(f"{self._title} needs at least {least} nodes; {target.name} has {have}.")

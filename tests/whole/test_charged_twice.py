@@ -124,7 +124,7 @@ def assess(page: Page) -> None:
     page.get_by_role("button", name="Start assessment").click()
     expect(page.get_by_role("link", name="New assessment")).to_be_visible(timeout=3 * RUN)  # without a reload
     photograph(page, "charged twice, assessment")
-    finding = page.locator(".finding", has_text="Duplicate effect")
+    finding = page.locator(".finding", has_text="Duplicate write")
     if not finding.count():  # a stall of this machine spoils an answer, and three runs in a row may have one
         expect(page.locator("#assessment .page-head .pill")).not_to_have_text("Passed")
         return

@@ -27,7 +27,7 @@ WORDS = {  # with the class of the pill
     UNVERIFIED: ("Not verified", "warn"),
 }
 UNDER_WAY = "The fault is being tested again. The finding closes if the test passes."
-RECREATING = "The fault must meet {}, so the test may take several runs."
+RECREATING = "The fault must coincide with {}, so the test may take several runs."
 GONE = "The same fault was tested again, and the problem is gone."
 STAYS_OPEN = "The finding stays open. Select Verify fix to add more runs."
 NEEDS_APPROVAL = "The test starts once it is approved."

@@ -78,9 +78,7 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
     if not recipe.has_users:
         return why_outage_lasts
     if recipe.action != RESTART and values["allowed"] == "outage" and values["outage"] >= values["duration"]:
-        return (
-            "The allowed outage is no shorter than the fault, so the run can pass with users down throughout."
-        )
+        return "The allowed outage is at least as long as the fault, so the run can pass with users down throughout."
     if not why_outage_lasts or recipe.service.kind == WORKER:
         return why_outage_lasts
     if values["allowed"] == "errors":

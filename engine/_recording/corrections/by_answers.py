@@ -114,7 +114,7 @@ def fetched_anew(script: Script, seen: Seen) -> list[Problem]:
             return [
                 Problem(
                     again.line,
-                    "The journey now fetches this page each time, since its token is good only once.",
+                    "The journey now fetches this page each time, because its token works only once.",
                 )
             ]
     return []

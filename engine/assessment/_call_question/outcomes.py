@@ -126,7 +126,7 @@ def gaps(observation: Observation, part: Part) -> Iterator[NotMeasured]:
         remedy = GAPS[traced_calls.LEFT_OUT][1] if arrow.out_of_time else "Fix that, and assess again."
         yield NotMeasured(f"Not all calls were tried: {text.uncapitalize(arrow.stopped)}", remedy)
     elif not any(row.journey for row in rows) and not arrow.narrowed:
-        why = "No journey makes a call" if arrow.steady else "No call is the same in each request"
+        why = "No journey makes a call" if arrow.steady else "No call is made in every request"
         yield NotMeasured(f"{why} from {arrow.service} to {arrow.dependency}")
     for result, (reason, remedy) in GAPS.items():
         if (own := _with_result(rows, result)) and not (arrow.stopped and result == traced_calls.LEFT_OUT):

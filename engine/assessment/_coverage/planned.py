@@ -32,7 +32,7 @@ def left_out(plan: Plan) -> Iterator[CoverageRow]:
     for place, key in excluded.items():
         yield CoverageRow(*place, LEFT_OUT, step=key, reason="Not selected.")
     if _misses_all_calls(plan):
-        yield obstacle(plan, "No call to a dependency can be tested.")
+        yield obstacle(plan, "There are no calls to dependencies that can be tested.")
 
 
 def _misses_all_calls(plan: Plan) -> bool:

@@ -45,7 +45,7 @@ def rows(results: Sequence[Result]) -> Iterator[CoverageRow]:
     arrows = {(arrow.service, arrow.dependency): arrow for result in chain for arrow in result.traced_arrows}
     for place, arrow in arrows.items():
         if not arrow.traced:
-            reason = "The calls were not traced."
+            reason = "The journey's calls were not traced."
             yield CoverageRow(*place, CALLS, UNKNOWN, reason=reason, blocks_pass=not is_broken)
 
 

@@ -82,7 +82,9 @@ class Proof:
             return f"The chance that {len(self.passes):,} runs pass by luck is under {MAX_LUCK:.0%}."
         if self._met:
             return f"{met}, which does not rule out luck yet."
-        return f"That may be luck, because the problem shows only if the fault meets {situation.words}."
+        return (
+            f"That may be luck, because the problem shows only if the fault coincides with {situation.words}."
+        )
 
 
 def luck(earlier: Sequence[Trial], passes: int) -> float:

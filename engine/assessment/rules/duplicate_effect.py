@@ -23,7 +23,7 @@ class DuplicateEffect(Rule):
     customer pays twice.
     """
 
-    title = "Duplicate effect"
+    title = "Duplicate write"
     harm = 90
     fix = "Send an idempotency key with each attempt, or retry only calls that are safe to repeat."
     category = DATA

@@ -22,7 +22,7 @@ class PartialEffect(Rule):
     no order.
     """
 
-    title = "Partial effect"
+    title = "Partial write"
     harm = 85
     fix = (
         "Make {service} store a pending record before it calls the other service. Complete the record afterwards, "

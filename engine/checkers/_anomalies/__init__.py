@@ -21,9 +21,9 @@ NAMES = {
     "unexpected": Anomaly("Unexpected value", "A read returned a value that was never written successfully."),
     "duplicated": Anomaly("Duplicate value", "A value written once came back more than once."),
     "stale": Anomaly("Stale read", "A read missed a write that was already acknowledged."),
-    "stale read": Anomaly("Stale read", "The read came from a copy further behind than allowed."),
+    "stale read": Anomaly("Stale read", "The read came from a replica that lagged more than allowed."),
     "resurrected": Anomaly(
-        "Value vanished and came back", "One copy was missing data that others had returned."
+        "Value vanished and came back", "One replica was missing data that other replicas had returned."
     ),
     "vanished": Anomaly("Vanished value", "A value that was read before is missing from a later read."),
     "read your writes": Anomaly("Read-your-writes violation", "A client did not see its own write."),

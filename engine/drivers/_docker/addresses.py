@@ -26,7 +26,8 @@ CONTEXT_HELP = (
     "Docker context. If you also set an address, chaosboard checks that the context still points to it."
 )
 UPDATE = (
-    "Restore the context, or update the service on its page. In a file, correct `context` and `base_url`."
+    "Restore the context, or update the service on its page. "
+    "If the service is defined in a YAML file, correct `context` and `base_url`."
 )
 CHOOSE = "Correct DOCKER_CONTEXT, or run `docker context use NAME`."
 

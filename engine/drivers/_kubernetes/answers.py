@@ -120,12 +120,12 @@ def in_words(error: Exception, host: str, method: str, place: Place, sub: str) -
         causes = (answer.get("details") or {}).get("causes") or []
         reasons = {str(cause.get("reason")): str(cause.get("message")) for cause in causes}
         return TooMany(
-            f"Kubernetes temporarily refused the request for {place}: {said}.", "Try it later.", reasons
+            f"Kubernetes temporarily refused the request for {place}: {said}.", "Try again later.", reasons
         )
     if code >= 500:
         return Unreachable(
             f"The Kubernetes API{_backend_errors.at(host)} failed ({code}) on {place}: {said}.",
-            "Try it later.",
+            "Try again later.",
         )
     known = {404: NotThere, 409: Conflict, 410: Gone, 400: Refused, 422: Refused}
     return known.get(code, EngineError)(f"Kubernetes answered {code} on {place}: {said}.")

@@ -164,7 +164,7 @@ class Api:
             patch = {**patch, "metadata": {**patch.get("metadata", {}), "resourceVersion": version}}
             with contextlib.suppress(Conflict, NotThere):
                 return self.call("PATCH", place, sub=sub, body=patch)
-        raise Unreachable(f"Can't patch {place}: it kept changing during the update.", "Try it again.")
+        raise Unreachable(f"Can't patch {place}: it kept changing during the update.", "Try again.")
 
     def delete(self, place: Place, uid: str, grace: int | None = None) -> None:
         """Deletes the object with this uid; a new one of the same name stays. Idempotent."""

@@ -18,7 +18,10 @@ SERVER_HELP = "Address of the API server. Any other cluster is refused."
 FINGERPRINT_HELP = (
     "First digits of the SHA-256 fingerprint of the cluster's CA certificate. Any other CA is refused."
 )
-UPDATE = "Restore the context, or update the service on its page. In a file, correct `context`, `server` and `ca_fingerprint`."
+UPDATE = (
+    "Restore the context, or update the service on its page. "
+    "If the service is defined in a YAML file, correct `context`, `server` and `ca_fingerprint`."
+)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-")
 _MALFORMED = (AttributeError, LookupError, TypeError, ValueError)
 

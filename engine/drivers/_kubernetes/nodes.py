@@ -42,7 +42,7 @@ def evict(api: Api, pod: Captured) -> None:
         now = api.get(Place("pods", pod["namespace"], pod["pod"]))
         if now and now["metadata"]["uid"] == pod["uid"] and not pods.ending(now):
             raise Unreachable(
-                f"The pod {pod['pod']} was not evicted: {error.message}", "Try it again."
+                f"The pod {pod['pod']} was not evicted: {error.message}", "Try again."
             ) from None
     except TooMany as error:
         if (why := error.reasons.get("DisruptionBudget")) is None:

@@ -4,7 +4,7 @@ teaches: Whether the service reconnects when a dependency is back, and waits bet
 good:
   - {text: The service recovers within 10 s afterwards., dependents: {recover_after_rollback: 10s}}
   - {text: Retries stay within 5 times the usual calls., when: [calls], expect: {call_factor: 5}}
-  - {text: No effect of a journey is lost or duplicated., when: [effects], judgement: effects}
+  - {text: No data that a journey writes is lost or duplicated., when: [effects], judgement: effects}
 aims_at: dependency
 calls_first: no
 calls: {for: 5s, reset: {nodes: all}}

@@ -1,6 +1,6 @@
 order: 53
 title: Replica lag
-teaches: How fast replicas catch up after they stopped following.
+teaches: How fast replicas catch up after replication was stopped.
 good:
   - {text: Replicas catch up within 10 s., expect: {catch_up_within: 10s}}
   - {text: No acknowledged write is lost., expect: {lost_writes: 0}}

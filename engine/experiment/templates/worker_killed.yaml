@@ -2,7 +2,7 @@ order: 3
 title: Worker killed
 teaches: Whether the jobs that a worker has taken survive its crash.
 good:
-  - {text: No effect of a journey is lost or duplicated., judgement: effects}
+  - {text: No data that a journey writes is lost or duplicated., judgement: effects}
   - {text: The worker runs again within 10 s., expect: {recover_after_rollback: 10s}}
 aims_at: worker
 needs: {listed: true, effects: true}

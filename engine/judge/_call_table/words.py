@@ -95,5 +95,5 @@ def sentence(problem: checks.Problem, tried: Try, journey: str, caller: str) -> 
     waited = f"{int(tried['outage'])} s"
     if tried["broken"] == "background":
         return f"The background calls of {caller} stopped for more than {waited}"
-    what = "had no effect" if tried["broken"] == "effects" else "failed"
+    what = "stored no data" if tried["broken"] == "effects" else "failed"
     return f"Journey {journey} {what} for more than {waited}"

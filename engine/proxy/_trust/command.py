@@ -29,7 +29,11 @@ def trust(arguments: Namespace) -> int:
         (root / STORED).unlink(missing_ok=True)
     if not arguments.hosts:
         hosts = grant.current if (grant := stored()) else []
-        print(f"Faults may decrypt calls to {join(hosts)}." if hosts else "No calls are decrypted.")
+        print(
+            f"Faults may decrypt calls to {join(hosts)}."
+            if hosts
+            else "chaosboard does not decrypt any HTTPS calls."
+        )
         return 0
     try:
         hosts = [read_host(host) for host in arguments.hosts]

@@ -225,7 +225,7 @@ class Trier:
             if awaited and self.end.is_over:
                 self._cut_short(tried)
                 raise self.end.error(
-                    f"The time ran out while the background calls of {traced.arrow.spec['service']} paused."
+                    f"The time ran out while waiting for the background calls of {traced.arrow.spec['service']} to resume."
                 )
         tried["ended"] = now_ns()
         self._recorder.write("try", tried)

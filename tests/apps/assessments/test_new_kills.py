@@ -117,7 +117,7 @@ def test_an_approval_and_a_resume_keep_the_plan_that_was_shown(shop: Target, upg
 def test_run_again_refuses_a_kill_that_the_finding_did_not_need(shop: Target, upgrade: Upgrade) -> None:
     perform(services.begin(shop, CACHE_DOWN, by="ada"), HARD)
     upgrade()
-    with pytest.raises(Refused, match="needs a further kill"):
+    with pytest.raises(Refused, match="needs an additional kill"):
         services.run_again(Finding.objects.get(), "ada")
 
 

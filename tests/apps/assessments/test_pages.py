@@ -140,7 +140,7 @@ def test_a_cell_has_its_result_in_words_with_figures_and_run() -> None:
     report = assessed.example_report()
     rows = {(row.caller, row.dependency): row for row in pages_matrix.rows(report)}
     browse, order = rows["api", "payments"].tiles
-    assert (browse.word, order.word) == ("Unaffected", "Duplicate effect")
+    assert (browse.word, order.word) == ("Unaffected", "Duplicate write")
     assert order.figures[:3] == ["12 duplicated", "timeout 2.02\u00a0s", "2 calls"]
     assert order.run == report.cell("order", "api", "payments").run
     assert rows["api", "recommendations"].strength == "hard, marked optional"

@@ -78,7 +78,7 @@ def test_a_stored_experiment_past_a_limit_opens_whole(ada: Client) -> None:
     for address in (f"/experiments/{experiment.pk}/edit/", f"/experiments/add/?clone={experiment.pk}"):
         page = ada.get(address).text
         assert page.count("pause:") == 201
-        assert "Has 201 faults. Use at most 200." in page
+        assert "The list has 201 faults. Use at most 200." in page
     assert "Roll back and verify" in ada.get(f"/experiments/{experiment.pk}/").text
     assert len(ada.get(f"/api/v1/experiments/{experiment.pk}/plan").json()["steps"]) == 201
 

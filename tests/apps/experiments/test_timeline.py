@@ -63,7 +63,7 @@ def test_links_are_told_one_by_one_with_what_is_still_open(orders: Target) -> No
 
 
 def test_an_experiment_that_expects_nothing_says_so(orders: Target) -> None:
-    assert dict(drawing(orders).words)["End"] == "Pass if the steady state returns."
+    assert dict(drawing(orders).words)["End"] == "Pass if the service returns to steady state."
 
 
 def test_what_hurts_again_and_again_is_one_lane_and_told_once(orders: Target) -> None:

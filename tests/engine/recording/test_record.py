@@ -93,7 +93,7 @@ def test_a_call_that_a_cache_hides_from_the_replay_is_kept(
     entry, called = yaml.safe_load(Path("app.yaml").read_text())["targets"]
     assert (entry["depends_on"], called["nodes"][0]["address"] in origin) == ([called["name"]], True)
     said = capfd.readouterr().err
-    assert ("A cache probably hides the call" in said, "/items/{mark}" in said) == (fetches == "once",) * 2
+    assert ("Either a cache hides the call" in said, "/items/{mark}" in said) == (fetches == "once",) * 2
 
 
 class Tracker(BaseHTTPRequestHandler):
