@@ -23,7 +23,7 @@ class WrongMark(JsonObject):
     kind: Annotated[str, "lost, duplicated or partial"]
     at: Annotated[float, "when the pass began; negative before the baseline"]
     time: Annotated[str, "the same in ISO 8601"]
-    found: Annotated[int, "entries with the mark"]
+    found: Annotated[int, "entries with the test ID"]
     acknowledged: bool
     fault: Annotated[
         str,
@@ -133,7 +133,9 @@ class JourneyUnderFault(JsonObject):
     first_failure_after: Annotated[
         FailedRequest | None, "the first of a pass that began after the rollback"
     ] = None
-    partial: Annotated[int, "failed passes with an effect that lacks the one it requires"] = 0
+    partial: Annotated[
+        int, "failed passes that a data check found, but not the data check that it requires"
+    ] = 0
     answers_compared: Annotated[bool, "whether enough answers before the faults showed their usual shape"] = (
         False
     )

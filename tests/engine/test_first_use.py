@@ -244,7 +244,7 @@ def test_a_dry_run_installs_nothing_and_says_that_the_run_will(
     dry_run = checkout.start("-m", "engine", "run", "--dry-run", "it.yaml")
     said = dry_run.communicate()[0]
     assert (dry_run.returncode, checkout.installed()) == (0, set()), said
-    assert f"The run installs the {client} client." in said
+    assert f"The run will install the {client} client." in said
 
 
 def test_a_command_installs_the_client_that_it_meets(checkout: Checkout) -> None:

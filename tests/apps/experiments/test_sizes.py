@@ -86,7 +86,7 @@ def test_a_stored_experiment_past_a_limit_opens_whole(ada: Client) -> None:
 @pytest.mark.parametrize("address", ["/api/v1/experiments", "/api/v1/experiments/plan"])
 def test_the_api_refuses_an_experiment_past_a_limit(address: str, ada: Client, orders: Target) -> None:
     pulse = {"for": "24h", "pulse": "1ms on, 1ms off", "pause": {}}
-    for listed, why in ((faults(201), "Has 201 faults"), ([pulse], "Repeats 43,200,000 times")):
+    for listed, why in ((faults(201), "has 201 faults"), ([pulse], "Repeats 43,200,000 times")):
         answer = ada.post(address, kill_document(faults=listed), content_type="application/json")
         assert (answer.status_code // 100, why in answer.text) == (4, True)
 
@@ -98,13 +98,13 @@ def test_a_form_with_too_many_faults_loses_none(ada: Client, orders: Target) -> 
     }
     answer = ada.post("/experiments/add/", partition() | fields | {"step": steps, "name": "many"})
     assert answer.status_code == 400
-    assert "Has 201 faults" in answer.text
+    assert "has 201 faults" in answer.text
 
 
 def test_the_api_refuses_too_many_nodes_and_a_stored_service_opens(ada: Client) -> None:
     nodes = [{"name": f"n{i}", "address": "127.0.0.1:1"} for i in range(MAX_NODES + 1)]
     answer = ada.post("/api/v1/services", {"name": "x", "nodes": nodes}, content_type="application/json")
-    assert "Has 501 nodes" in answer.text
+    assert "has 501 nodes" in answer.text
     assert ">n500<" in ada.get(f"/services/{service(MAX_NODES + 1).pk}/").text
 
 

@@ -125,7 +125,11 @@ def test_containers_that_are_known_by_their_own_address_are_not_stopped_together
 
     web = container("web", 3, depends_on=["rates"])
     subject = Subject(container("rates", 2), Questions(5.0), at_caller=True, caller=web)
-    with nullcontext() if is_asked else pytest.raises(Refused, match="Can't keep rates away"):
+    with (
+        nullcontext()
+        if is_asked
+        else pytest.raises(Refused, match="Can't block the calls from a new process")
+    ):
         assert named("cold-start").scenarios(subject)[-1][0].kind == "stop"
 
 

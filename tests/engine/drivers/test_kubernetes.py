@@ -298,7 +298,7 @@ def test_a_pod_of_an_unknown_owner_is_refused(cluster: Cluster, params: dict[str
     cluster.add_pod(
         "agent", ownerReferences=[{"kind": "DaemonSet", "name": "agents", "uid": "u", "controller": True}]
     )
-    with pytest.raises(Refused, match="belongs to DaemonSet agents, of which"):
+    with pytest.raises(Refused, match="belongs to DaemonSet agents, and chaosboard does not know"):
         Kubernetes(pod="agent", **params).capture(NODE)
 
 

@@ -176,7 +176,7 @@ def test_a_lab_that_is_not_up_is_told_and_what_was_disturbed_there_is_gone(
     driver = _driver(nodes[0])
     captured = driver.capture_packets(nodes[0], nodes[1:])
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
-    with pytest.raises(Unreachable, match="no lab called 'etcd'"):
+    with pytest.raises(Unreachable, match="No lab called 'etcd'"):
         driver.capture_packets(nodes[0], nodes[1:])
     captured = {**captured, "keeper": {"pid": captured["keeper"]["pid"], "started": 1}, "switch": "/nowhere"}
     driver.undisturb_packets(captured, "m")

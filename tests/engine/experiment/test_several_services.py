@@ -40,8 +40,8 @@ def test_both_keys_are_written_back_only_where_they_say_something() -> None:
     ("faults", "more", "error"),
     [
         ([DURING], IN_TURN, "faults.0.during: No fault comes before"),
-        ([PAUSE, DURING], {}, "faults.1.during: Needs `recovery.after_each`"),
-        ([{**PAUSE, "pulse": "1s on, 1s off"}, DURING], IN_TURN, "Remove its `pulse`"),
+        ([PAUSE, DURING], {}, "faults.1.during: This setting needs `recovery.after_each`"),
+        ([{**PAUSE, "pulse": "1s on, 1s off"}, DURING], IN_TURN, "Remove `pulse` from that fault"),
         ([{**PAUSE, "service": ["db", "api"]}], {}, "faults.0.service: Enter the name of one"),
         ([ON_DB], {"targets": [API.to_dict()]}, "faults.0.service: 'db' is not described"),
         ([{**ON_DB, "until": "new leader"}], {}, "Make db the target"),

@@ -487,7 +487,7 @@ def test_a_foreign_chaos_of_our_name_is_left_alone(server: Server, cluster: Clus
     [
         ({"kind": "Schedule", "spec": {"a": 1}}, "is not a Chaos Mesh kind that targets pods"),
         ({"kind": "PodChaos"}, "needs its spec"),
-        ({**DELAY, "status": {}}, "status is no part"),
+        ({**DELAY, "status": {}}, "status is not part"),
         (
             {"kind": "PodChaos", "spec": {"action": "pod-kill", "selector": {}, "duration": "1h"}},
             "leave selector and duration out of spec",

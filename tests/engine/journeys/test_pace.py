@@ -119,7 +119,7 @@ def test_no_fault_begins_while_a_limit_rejects_passes(folder: Path, app: Applica
 
     result = perform(folder, app, {"baseline": limit}, journeys=[ORDER], pace={}, baseline="100s")
 
-    assert result.ending_reason.startswith("A rate limit rejects passes without a fault: POST /orders")
+    assert result.ending_reason.startswith("A rate limit rejects passes even without a fault: POST /orders")
     assert result.own_load
     assert (result.faults, len(result.own_load.rejections)) == ((), 1)
 

@@ -93,7 +93,7 @@ def test_reads_of_numbers_alone_tell_no_spec(tmp_path: Path) -> None:
 @pytest.mark.parametrize("timeout", ["", "600"])
 def test_an_error_says_what_the_history_was_taken_for(timeout: str, tmp_path: Path) -> None:
     file = written(tmp_path, ("add", 1, 1), ("read", None, "one"))
-    with pytest.raises(BadInput, match=r"must have a number.*\n.*taken for counter.*--spec"):
+    with pytest.raises(BadInput, match=r"must have a number.*\n.*detected as counter.*--spec"):
         check(file, timeout=timeout)
     with pytest.raises(BadInput) as refusal:
         check(file, "counter", timeout=timeout)

@@ -236,7 +236,7 @@ def test_what_only_connections_can_suffer_is_refused(node: Node, name: str) -> N
 @pytest.mark.parametrize("name", ["duplicate", "reorder"])
 def test_what_only_datagrams_can_suffer_is_refused_too(name: str) -> None:
     fault: Any = faults.REGISTRY.get(name)()
-    with pytest.raises(Refused, match="reached by TCP"):
+    with pytest.raises(Refused, match="uses TCP"):
         fault.capture(Link(), Node("one", "127.0.0.1:1", upstream="127.0.0.1:2"))
 
 

@@ -188,7 +188,7 @@ def test_https_is_read_and_the_command_gets_its_own_arguments() -> None:
         ("exit(4)", "ended with status 4"),
         (
             "import socket; socket.socket().connect_ex(('127.0.0.2', {port}))",
-            "only to 127.0.0.2:{port}. Give the",
+            "only to 127.0.0.2:{port}. Enter the",
         ),
     ],
 )
@@ -225,7 +225,7 @@ for path in {paths}:
         got = main(["record", f"http://127.0.0.1:{server.server_port}", "--har", "a.har", *python(script)])
         server.shutdown()
     assert got == status
-    assert "The answer to GET /bad is not valid HTTP/1.1" in " ".join(capfd.readouterr().err.split())
+    assert "The response to GET /bad is not valid HTTP/1.1" in " ".join(capfd.readouterr().err.split())
 
 
 def test_the_command_creates_files_as_it_does_on_its_own(url: str) -> None:

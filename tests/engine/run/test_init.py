@@ -125,7 +125,7 @@ def test_a_journey_that_fails_is_written_with_its_request(
     url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(["init", url, *pasted(LOGIN.format(url=url, password="wrong-one"))]) == 1
-    assert "not proved. POST /login" in capsys.readouterr().err
+    assert "could not be verified. POST /login" in capsys.readouterr().err
     assert "# Not proved: POST /login" in Path("app.yaml").read_text()
     assert written()["journeys"]
 

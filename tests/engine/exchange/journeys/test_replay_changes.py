@@ -78,7 +78,7 @@ async def test_a_service_that_acknowledges_and_saves_nothing_is_not_proved(
     site.on("GET /notes")(lambda ask: [])
     browser.fetch("POST", "/notes", json={"title": TYPED})
     browser.open("/notes")
-    assert (await prove(site, browser.copy("curl"))).error.startswith("Effect stored: ")
+    assert (await prove(site, browser.copy("curl"))).error.startswith("Data check stored: ")
 
 
 async def test_a_written_journey_keeps_its_own_conditions_and_effects(site: Site) -> None:
