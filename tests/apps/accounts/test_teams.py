@@ -64,7 +64,7 @@ def test_a_role_can_differ_by_environment(admin_client: Client) -> None:
     refused = client.post(f"/experiments/{live.pk}/start/")
     assert (refused.status_code, "need the role Operator" in refused.content.decode()) == (403, True)
     refused = client.post(f"/api/v1/experiments/{live.pk}/start", content_type="application/json")
-    assert (refused.status_code, "needs the role Operator" in refused.json()["error"]) == (403, True)
+    assert (refused.status_code, "need the role Operator" in refused.json()["error"]) == (403, True)
     assert list(Run.objects.values_list("version__experiment", flat=True)) == [staging.pk]
 
 
