@@ -88,9 +88,7 @@ class EffectWatch:
                 if began >= end and not any(counts) and await self._reader.turn_to_ids(numbers):
                     continue
                 if began >= end:
-                    missing = (
-                        f"{counts.count(0)} of {len(counts)} test IDs" if any(counts) else "every test ID"
-                    )
+                    missing = f"{counts.count(0)} of {len(counts)} test IDs" if any(counts) else "any test ID"
                     raise EngineError(
                         f"{subject} did not find {missing} after {text.limit(patience, 'duration')}.",
                         "Check its query and paging, or raise `within` to wait longer for the data.",

@@ -269,7 +269,7 @@ def test_the_whole_plan_says_each_warning_once(capsys: pytest.CaptureFixture[str
     print_plan(replace(plan, steps=(*steps, *tipping.steps(steps, plan.journeys))))
     said = capsys.readouterr().out
     assert "Deletes and restarts nodes of db." in said
-    assert "  Fails the disk writes of api, ads and model. A weak" in said
+    assert "  Fails the disk writes of api, ads and model. A service" in said
     assert [said.count(words) for words in ("their memory", "corrupt its files", "times their rate")] == [
         1
     ] * 3
