@@ -24,6 +24,12 @@ NEVER = {  # what to write instead
     r"out of tolerance|steady means|steady again": "steady state, recovered",
     r"undo records?|ageing|reckoned|not seen yet": "rollback, outdated, no data",
     r"does it run|is it running|mend(s|ed)?": "an instruction, such as: Start it and try again.",
+    r"(add|with|needs) an effect|an effect (only|that)": "data check",
+    r"(the|each|every|our) marks?": "test ID",
+    r"(?<!there )is no (valid|known|whole|file|setting|workload|condition|function|member|replica)": "is not a",
+    r"default: (that|those) of": "the noun again",
+    r"(not|of) ours|the warden": "chaosboard's, the rollback watchdog",
+    r"is away": "is down",
 }
 WORDS = {
     re.compile(rf"(?<![\w./_-])({words})(?![\w/_=-])", re.IGNORECASE): say for words, say in NEVER.items()

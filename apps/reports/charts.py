@@ -111,7 +111,7 @@ def charts(
         (kinds.AVAILABILITY, "Availability", "%", availability(intervals, services, users), 100.0),
         (kinds.LATENCY, f"Latency {quantiles}", "ms", latency(intervals, services), None),
         ("operations", "Operations a second", "/s", operations(intervals), None),
-        (kinds.CALLS, "Calls for each pass", "", calls(intervals, "per_pass"), None)
+        (kinds.CALLS, "Calls per journey", "", calls(intervals, "per_pass"), None)
         if any("passes" in interval for interval in intervals)
         else (kinds.CALLS, "Calls a second", "/s", calls(intervals, "calls"), None),
         (kinds.WAIT, "Caller's longest wait", "s", calls(intervals, "wait"), None),

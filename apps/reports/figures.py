@@ -29,6 +29,16 @@ TIMES = (
     "worst_outage",
     "uncertainty",
 )
+_NAMES = {  # of keys that don't read as words
+    "time_to_recover_from_injected": "Recovery time",
+    "time_to_recover_from_healed": "Recovery after rollback",
+    "worst_outage": "Longest outage",
+    "uncertainty": "Time between checks",
+    "out_of_tolerance_at": "Outage began at",
+    "steady_again_at": "Recovered at",
+    "lasted": "Outage lasted",
+    "healed_at": "Rolled back at",
+}
 Value = str | int | float | bool | None
 
 
@@ -65,6 +75,10 @@ def as_dicts(result: Result) -> list[dict[str, object]]:
     return [asdict(figure) for figure in figures(result)]
 
 
+def _name(key: str) -> str:
+    return _NAMES.get(key) or label(key)
+
+
 def _alert(result: Result) -> Iterator[Figure]:
     if (after := result.time_to_alert) is not None:
         yield Figure("time_to_alert", "Time to alert", after, seconds(after))
@@ -77,7 +91,7 @@ def _alert(result: Result) -> Iterator[Figure]:
 def _verdict(result: Result) -> Iterator[Figure]:
     for key in ("verdict", "headline", "ending"):
         value = str(getattr(result, key))
-        yield Figure(key, label(key), value, value)
+        yield Figure(key, _name(key), value, shown(value))
     yield Figure("duration", "Duration", result.duration, seconds(result.duration))
     clean = {True: "yes", False: "no"}.get(result.clean, "unknown")
     clean = "yes, but the service is not as before" if only_service_differs(result) else clean
@@ -142,7 +156,7 @@ def _slowest(result: Result) -> str:
 def _recovery(recovery: Recovery, path: str, whose: str) -> Iterator[Figure]:
     for key in TIMES:
         value = getattr(recovery, key)
-        yield Figure(f"{path}.{key}", whose + label(key), value, seconds(value))
+        yield Figure(f"{path}.{key}", whose + _name(key), value, seconds(value))
     share = recovery.availability
     yield Figure(f"{path}.availability", f"{whose}Availability", share, percent(share))
     outages = len(recovery.outages)
@@ -157,13 +171,13 @@ def _services(result: Result) -> Iterator[Figure]:
             ("lasted", row.lasted, seconds(row.lasted)),
             ("availability", row.availability, percent(row.availability)),
         ):
-            yield Figure(f"service.{row.service}.{key}", f"{row.service}: {label(key).lower()}", value, text)
+            yield Figure(f"service.{row.service}.{key}", f"{row.service}: {_name(key).lower()}", value, text)
 
 
 def _journeys(journeys: Iterable[JourneyResult]) -> Iterator[Figure]:
     for journey in journeys:
         key, name, share = f"journey.{journey.name}", f"Journey {journey.name}", journey.availability
-        yield Figure(f"{key}.passes", f"{name}: passes", journey.passes, count(journey.passes))
+        yield Figure(f"{key}.passes", f"{name}: requests", journey.passes, count(journey.passes))
         yield Figure(f"{key}.availability", f"{name}: availability", share, percent(share))
         for measure, value in (("p50", journey.usual_p50), ("p99", journey.usual_p99)):
             yield Figure(f"{key}.usual_{measure}", f"{name}: usual {measure}", value, seconds(value))
@@ -176,8 +190,8 @@ def _calls(calls: Iterable[CallsUnderFault]) -> Iterator[Figure]:
     for i, row in enumerate(calls, 1):
         for key, words, show in (
             ("calls", "number", count),
-            ("calls_per_pass", "for each pass", _ratio),
-            ("usual_calls_per_pass", "usual for each pass", _ratio),
+            ("calls_per_pass", "per journey", _ratio),
+            ("usual_calls_per_pass", "usual per journey", _ratio),
             ("retry_pause", "pause before a retry", seconds),
             ("gave_up_after", "gave up after", seconds),
             ("longest_wait", "longest wait", seconds),
@@ -208,14 +222,14 @@ def _faults(faults: Iterable[Fault]) -> Iterator[Figure]:
         for key in ("due_at", "injected_at", "healed_at"):
             at = getattr(fault, key)
             text = NOTHING if at is None else f"{at:.3f} s"
-            yield Figure(f"fault.{i}.{key}", f"{fault.line}: {label(key).lower()}", at, text)
+            yield Figure(f"fault.{i}.{key}", f"{fault.line}: {_name(key).lower()}", at, text)
         yield Figure(f"fault.{i}.state", f"{fault.line}: state", fault.state, shown(fault.state))
 
 
 def _operations(operations: Operations | None) -> Iterator[Figure]:
     for key, value in (operations.to_dict() if operations else {}).items():
         words = (value or NOTHING) if isinstance(value, str) else count(value)
-        yield Figure(f"operations.{key}", f"Operations: {label(key).lower()}", value, words)
+        yield Figure(f"operations.{key}", f"Operations: {_name(key).lower()}", value, words)
 
 
 def _load(load: Load | None) -> Iterator[Figure]:

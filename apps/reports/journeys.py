@@ -79,12 +79,12 @@ def _details(fault: JourneyUnderFault) -> str:
     if fault.impact != FAILED and (changed := fault.changed_answers):
         return f"{changed.count:,} of {changed.total:,} answers had {changed.words}"
     if fault.impact == SLOWER:
-        return f"passes took {text.seconds(fault.p50)}"
+        return f"requests took {text.seconds(fault.p50)}"
     if fault.impact != FAILED:
         return ""
-    parts = [f"{text.share(fault.availability)} of passes succeeded"] if fault.passes else []
+    parts = [f"{text.share(fault.availability)} of requests succeeded"] if fault.passes else []
     parts += [] if fault.recovered else ["not recovered"]
-    return ", ".join(parts + (["while every check succeeded"] if fault.probes_stayed_up else []))
+    return ", ".join(parts + (["while every health check succeeded"] if fault.probes_stayed_up else []))
 
 
 def marks(result: Result) -> list[MarkRow]:

@@ -42,7 +42,7 @@ RUNS = [  # system, fault, its parameters, expectations, and how the run is stop
 PROBES = {"etcd": "etcd", "valkey": "redis", "http": "http"}
 MAX_PARALLEL = 2  # systems with a run at the same time
 # `intervals` holds no figures of the report, so it is only written
-FORMATS = ("json", "csv", "intervals", "junit", "html", "pdf")
+FORMATS = ("json", "csv", "intervals", "junit", "html", "pdf-full")
 
 
 def main(folder: Path) -> int:
@@ -158,7 +158,7 @@ def compare(run: Any, folder: Path) -> tuple[str, list[str]]:
             out = str(folder / f"run.{form}")
             call_command("export_report", run.pk, format=form, output=out, stdout=nowhere)
     wrong = list(report_files.differences(run.result, folder))
-    pages = report_files.pages_of_pdf(folder / "run.pdf", folder)
+    pages = report_files.pages_of_pdf(folder / "run.pdf-full", folder)
     wrong += [f"{page.name} is empty" for page in pages if page.stat().st_size < 500]
     sizes = ", ".join(f"{form} {(folder / f'run.{form}').stat().st_size / 1000:.0f} kB" for form in FORMATS)
     figures = len(report_files.of_json(folder / "run.json"))

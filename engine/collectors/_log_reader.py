@@ -5,18 +5,16 @@ Each line gets a letter for its kind. A regular expression over these letters th
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import NamedTuple
 
 from engine.collectors._log_lines import LEVELS, cleaned, level_of, unfolded
+from engine.collectors._log_prefixes import Prefixes, writer
 
 MAX_RAW_LINE = 65536  # characters; a JSON line may hold a whole stack
 MAX_LINES = 600  # of one message; its middle is left out
 LOOKAHEAD = 12  # lines after a message that may show that it goes on
-_TIME = r"(?:\d{4}[-/]\d\d[-/]\d\d[T ])?\d\d:\d\d(?::\d\d)?(?:[.,]\d+)?(?:Z| ?[+-]\d\d:?\d\d)?"
-_PREFIX = re.compile(  # what a supervisor or a logger puts before each line
-    rf"(?:(?:{_TIME}:?(?: std(?:out|err) F)?|\w[\w.|-]{{0,40}} +\||\[(?!0x|signal |SQL|param|stacktr|previous)[^\]]{{1,80}}\]:?"
-    rf"|\w{{3}} [ \d]\d {_TIME} \S+ [^\s:]+:|(?:{LEVELS})(?= \s*(?:File \"|at )| {{4}}))(?: |$)){{1,4}}"
-)
+INTERLEAVED = 200  # lines that other threads may write between two prefixed lines of a traceback
 # The kinds of lines, each with a letter. "j" is a line of JSON, and "p" any other.
 _KINDS = {
     "b": r"\s*$",  # blank
@@ -39,6 +37,7 @@ _KINDS = {
     "V": r"Node\.js v\d",
     "E": r"[\w.$:\\]{0,200}(?:Error|Exception|Timeout)\b(?!\()|(?:\w+\.)+[A-Z][\w$]*(?::|$)|PHP Fatal",  # an exception
 }
+_PLAIN = "spj"  # the kinds that show no sign of a traceback
 _KIND = re.compile("|".join(f"(?P<{letter}>{pattern})" for letter, pattern in _KINDS.items()))
 _PYTHON = r"T{1,9}(?:[sj]{0,5}[ifuz])*(?:[sj]{0,5}E|(?<=[ifu])p)?(?:b?[iu])*"
 _FRAMES = r"(?:[fiu]|b?c(?:[pb]{0,4}f)?)*"
@@ -70,6 +69,8 @@ class _Line(NamedTuple):
 class LogReader:
     def __init__(self) -> None:
         self._lines: list[_Line] = []
+        self._prefixes = Prefixes()
+        self._unfinished: dict[str, _Line] = {}  # by writer, the latest line of a traceback that may go on
         self._rest = ""  # a line that has not ended yet
         self._ruby_error = ""  # where the last one was raised
         self._at = 0
@@ -86,6 +87,7 @@ class LogReader:
         if len(self._rest) > MAX_RAW_LINE:
             text, self._rest, self._is_cut = f"{text}{self._rest[:MAX_RAW_LINE]}\n", "", True
         for line in cleaned(text).split("\n")[:-1]:
+            self._learn_prefix(line.rstrip())
             self._add(line.rstrip(), at)
         yield from self.settled(0)
         if len(self._lines) > MAX_LINES:
@@ -105,7 +107,8 @@ class LogReader:
         lines, done = self._lines, 0
         for match in _MESSAGE.finditer("".join([line.kind for line in lines])):
             start, end = match.span()
-            if end > len(lines) - LOOKAHEAD and lines[end - 1].at >= before:
+            lookahead = INTERLEAVED if lines[end - 1] in self._unfinished.values() else LOOKAHEAD
+            if end > len(lines) - lookahead and lines[end - 1].at >= before:
                 break
             done = end
             if match["lead"] and level_of(lines[start].text) == "info":
@@ -119,10 +122,27 @@ class LogReader:
             elif match[0] != "b":
                 yield _message(lines[start:end])
         del lines[:done]
+        self._unfinished = {name: line for name, line in self._unfinished.items() if line in lines}
+
+    def _learn_prefix(self, text: str) -> None:
+        """If the line shows a new kind of prefix, reads the latest lines again: the traceback began there."""
+        if self._prefixes.learn(text, (line.text for line in islice(reversed(self._lines), INTERLEAVED))):
+            self._lines, latest = self._lines[:-INTERLEAVED], self._lines[-INTERLEAVED:]
+            self._unfinished.clear()
+            for line in latest:
+                self._add(line.text, line.at)
+
+    def _position(self, prefix: str) -> int:
+        """A line goes right below the unfinished traceback of its writer, or else to the end."""
+        if prefix and self._unfinished and (above := self._unfinished.pop(writer(prefix), None)):
+            for distance, line in enumerate(islice(reversed(self._lines), INTERLEAVED)):
+                if line is above:
+                    return len(self._lines) - distance
+        return len(self._lines)
 
     def _add(self, text: str, at: int) -> None:
-        prefix = _PREFIX.match(text)
-        body = text[prefix.end() :] if prefix else text
+        prefix = self._prefixes.of(text)
+        body = text.removeprefix(prefix)
         if self._is_in_key and _KEY_BODY.fullmatch(body):  # the masker would not know one such line as secret
             return
         self._is_in_key = "PRIVATE KEY-----" in body and "-----END" not in body
@@ -132,9 +152,10 @@ class LogReader:
             kind = "T"
         else:
             kind = (known.lastgroup if (known := _KIND.match(body, 0, 1000)) else None) or "p"
-        last = self._lines[-1] if self._lines else None
+        position = self._position(prefix)
+        last = self._lines[position - 1] if position else None
         is_unrelated = kind == "p" and (last is None or last.text == last.body or last.kind == "s")
-        is_padded = kind == "i" and (last is None or last.kind in "spj")
+        is_padded = kind == "i" and (last is None or last.kind in _PLAIN)
         if prefix and (is_unrelated or is_padded):
             kind = "s"
         if kind == "p" and last and last.kind == "i" and _SQL_CLAUSE.match(body):
@@ -145,7 +166,12 @@ class LogReader:
                 kind = "c"
             else:
                 self._ruby_error = place
-        self._lines.append(_Line(kind, text, body, at))
+        self._lines.insert(position, line := _Line(kind, text, body, at))
+        follows_frame = kind == "p" and last is not None and last.kind not in _PLAIN
+        if prefix and (kind not in _PLAIN or follows_frame):
+            self._unfinished[writer(prefix)] = line
+        elif kind not in _PLAIN:  # only the first line of this traceback had a prefix
+            self._unfinished.clear()
 
 
 def _message(lines: list[_Line], *, is_trace: bool = False) -> Message:

@@ -120,10 +120,10 @@ class Causes:
         )
         is_full = self._state.get("page") in PAGE_SIZES and not at_fault
         if is_full or self._state.get("has_more"):
-            return "it lists only the oldest entries; add paging"
+            return "the data check lists only the oldest entries. Add paging"
         is_early = (
             self._state.get("prompt") and end < run.first_injection - UNDER_WAY and self._state.get("page")
         )
         if self._effect.may_be_lost or (is_early and run.faults and not self._overdue(found).any()):
-            return f"it lists none of the last {len(later):,} passes; check its paging"
+            return f"the data check lists none of the last {len(later):,} test IDs. Check its paging"
         return ""

@@ -39,8 +39,10 @@ def passed(
             return sentences, ""
         if met.users.faults or not (recovery.broken or write_pause(run)):
             return sentences, writes
+    if recovery.at_least:
+        return [f"The outage lasted at least {text.seconds(recovery.at_least)}"], writes
     if recovery.in_doubt:
-        return [f"Can't tell how long the outage lasted: {met.doubt}"], ""
+        return [f"The length of the outage is uncertain: {met.doubt}"], ""
     if met.impact_basis == _users.PROCESS_CHECKS:
         writes += ", impact on users not measured"
     return [_outage(run, recovery)], writes

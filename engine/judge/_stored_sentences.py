@@ -34,3 +34,8 @@ def is_out_of_time(stopped: str) -> bool:
 def why_unexpected(why: str) -> str:
     """Of a finding about a queue, up to 0.3.0."""
     return why.removeprefix("it came out, and ")
+
+
+def without_margin(measured: str) -> str:
+    """Of a recovery time, up to 0.4.0."""
+    return re.sub(r" ± [\d.]+\s\w+", "", measured)

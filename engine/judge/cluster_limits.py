@@ -94,10 +94,10 @@ def catch_up(
             usual = max(before)
             took[node] = next((at - since for at, lag in samples if at >= since and lag <= usual), None)
     if not took or since >= end:
-        return not_tested(CATCH_UP, "no replica told its position", _at_most(limit))
+        return not_tested(CATCH_UP, "no replica reported its position", _at_most(limit))
     if behind := [node for node, seconds in took.items() if seconds is None]:
         if end - since < limit:
-            return not_tested(CATCH_UP, "the run ended before it", _at_most(limit))
+            return not_tested(CATCH_UP, "the run ended too early", _at_most(limit))
         line = f"{text.join(behind)} not caught up within {text.limit(limit, 'duration')}"
         return Judgement(CATCH_UP, Verdict.VIOLATED, line, _at_most(limit), "not caught up")
     return timed(CATCH_UP, "Replicas caught up after", max(filter(None, took.values()), default=0.0), limit)

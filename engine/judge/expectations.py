@@ -97,16 +97,17 @@ def _recovers(
     times = [recovery.longest for recovery in broken if recovery.longest is not None]
     if len(times) < len(broken):
         if not finished:
-            return judgement(Verdict.UNKNOWN, "Recovery not tested: the run ended before it", "not measured")
+            return judgement(Verdict.UNKNOWN, "Recovery not tested: the run ended too early", "not measured")
         headline = f"Not recovered within {text.limit(waited, 'duration')}"
         return judgement(Verdict.VIOLATED, headline, NOT_RECOVERED)
     took, uncertainty = max(times) / 1e9, max(recovery.uncertainty for recovery in broken) / 1e9
-    measured = f"{text.seconds(took)} ± {text.seconds(uncertainty)}"
+    measured = text.seconds(took)
     if took <= limit:
-        return judgement(Verdict.HELD, f"Recovered in {text.seconds(took)}", measured)
+        return judgement(Verdict.HELD, f"Recovered in {measured}", measured)
     if uncertainty > LOW_RATE and took - uncertainty <= limit:
-        return judgement(Verdict.UNKNOWN, f"Can't tell: recovery took {measured} (limit {longest})", measured)
-    return judgement(Verdict.VIOLATED, f"Recovery took {text.seconds(took)} (limit {longest})", measured)
+        span = f"{text.seconds(max(took - uncertainty, 0))} to {measured}"
+        return judgement(Verdict.UNKNOWN, f"Recovery took {span}, so it may have missed the limit of {longest}", span)
+    return judgement(Verdict.VIOLATED, f"Recovery took {measured} (limit {longest})", measured)
 
 
 def _recovers_after_rollback(recoveries: Sequence[Recovery], limit: float, ending: str) -> Judgement:

@@ -79,8 +79,8 @@ def _too_seldom(run: Recording, state: JourneyState) -> Iterator[Judgement]:
         periods = [period_of(run, fault) for fault in step]
         is_short = all(end - start < state.every * NS for start, end in periods)
         if is_short and not len(during(run.readings[state.name], periods).good):
-            why = f"Not tested: no pass during {step[0].name}; raise the rate"
-            yield Judgement("passes", Verdict.UNKNOWN, why, "a pass during each fault", "not tested")
+            why = f"Not tested: no request during {step[0].name}. Raise the rate"
+            yield Judgement("passes", Verdict.UNKNOWN, why, "a request during each fault", "not tested")
             return
 
 
@@ -172,7 +172,8 @@ def _seconds(ns: int | None) -> float | None:
 def proven(run: Recording) -> list[Judgement]:
     """The part of the evidence which says that the effects could be read before the faults."""
     effects = [effect for state in recorded.states(run.directory) for effect in state["effects"]]
-    figure = f"{text.count(sum(bool(effect.get('proven')) for effect in effects), 'effect')} listed the first passes"
+    working = sum(bool(effect.get("proven")) for effect in effects)
+    figure = f"{text.count(working, 'data check')} worked before the fault"
     return [Judgement("instruments", Verdict.HELD, figure, measured=figure)] if effects else []
 
 

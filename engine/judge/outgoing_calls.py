@@ -253,7 +253,7 @@ def _retry_pause(calls: Calls, load: _Load, usual: _Load) -> float | None:
 
 
 def _most_calls(expect: Expect, usual: float | None) -> float:
-    """The lower of both limits. Fewer usual calls than one for each pass count as one."""
+    """The lower of both limits. Fewer usual calls than one per journey count as one."""
     by_factor = None if expect.call_factor is None else round(expect.call_factor * max(usual or 0, 1), 1)
     return min(limit for limit in (expect.calls_per_pass, by_factor) if limit is not None)
 
@@ -270,7 +270,7 @@ def _few_calls(measured: Sequence[tuple[CallsUnderFault, _Load | None]], expect:
         return not_tested(PER_PASS, why if measured else NO_FAULT, f"≤ {_most_calls(expect, None):,g}")
     figures, load, limit = max(over or known, key=lambda row: row[1].per_pass)
     number, expected = f"{round(load.per_pass, 1):,g}", f"≤ {limit:,g}"
-    line = f"{number} {'call' if number == '1' else 'calls'} to {figures.to} for each pass"
+    line = f"{number} {'call' if number == '1' else 'calls'} to {figures.to} per journey"
     if not over:
         return Judgement(PER_PASS, Verdict.HELD, line, expected, number)
     line += f"{', without backoff' if figures.backs_off is False else ''} (limit {limit:,g})"

@@ -239,7 +239,7 @@ def _unordered(finding: Finding, seen: Counterexample, moment: Moment) -> Iterab
     number = len(seen.operations)
     before = ", whatever was there before" if "whatever" in finding.get("why", "") else ""
     if number > 1:
-        yield f"No order of these {number} operations explains all that was answered{before}."
+        yield f"No order of these {number} operations explains all their results{before}."
 
 
 def _against(
@@ -262,7 +262,7 @@ def _against(
         who = "it" if newest["process"] == last["process"] else client(newest)
         return f"{answer}, although {who} had already {done} at {moment(newest['completed'])}."
     if len(every) == 1:
-        return f"{answer}, and nothing that may have happened could have led to that."
+        return f"{answer}, and no other operation explains that result."
     return f"{answer}."
 
 

@@ -77,8 +77,7 @@ def _sentence(flow: Traffic, gone: str) -> str:
     what = "operations" if flow.of == OPERATIONS else f"traffic to {flow.of}"
     if flow.resumed_at is None:
         return f"rolled back at {gone}; {what} did not resume"
-    within = f" ± {text.seconds(flow.uncertainty)}"
     if flow.after == 0:
-        again = f"{what} resumed at {flow.resumed_at:.2f} s{within}"
+        again = f"{what} resumed at {flow.resumed_at:.2f} s"
         return f"{again}, before the rollback was verified at {gone}"
-    return f"rolled back at {gone}; {what} resumed {text.seconds(flow.after)} later{within}"
+    return f"rolled back at {gone}; {what} resumed {text.seconds(flow.after)} later"

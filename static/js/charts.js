@@ -1,5 +1,6 @@
 // The charts of a run on a common time axis, with synchronized zoom and hover. Fault windows are violet.
 /* global Plotly */
+import { showClock } from './clock-hover.js'
 import { colors } from './colors.js'
 import { dataOf, PLOTS } from './plots.js'
 import { make, plain } from './format.js'
@@ -126,6 +127,7 @@ export class Charts {
   /** Applies zoom and hover of one chart to all. A double click resets the zoom. */
   _listen(div) {
     div.listens = true
+    showClock(div.parentElement, () => ({ startedAt: this.ledger.startedAt, range: this.range, element: div.querySelector('.nsewdrag') }))
     div.on('plotly_relayout', (change) => {
       const [from, to] = [change['xaxis.range[0]'], change['xaxis.range[1]']]
       if (from !== undefined) this._look([Math.max(from, 0), Math.min(to, this.end)])

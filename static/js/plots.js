@@ -147,7 +147,7 @@ const MAGNITUDES = { tickmode: 'array', ticks: '', tickvals: [0, 2, 4, 6, 8, 10,
 export const PLOTS = [
   { name: 'availability', title: 'Availability', subtitle: 'requests of users that succeeded, at the time they were sent', has: () => true, traces: availabilityTraces, yaxis: share, labels: true },
   {
-    name: 'marks', title: 'Lost, duplicated and partial marks', subtitle: 'when their passes began', has: ({ marks }) => marks.length > 0,
+    name: 'marks', title: 'Lost, duplicated and partial writes', subtitle: 'at the time they were sent', has: ({ marks }) => marks.length > 0,
     traces: markTraces, hovermode: 'closest', height: () => 84,
     yaxis: { type: 'category', categoryorder: 'array', categoryarray: Object.keys(SIGNS), range: [2.6, -0.6], tickmode: 'array', tickvals: Object.keys(SIGNS), ticktext: ['lost', 'twice', 'partial'] },
   },

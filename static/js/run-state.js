@@ -8,6 +8,7 @@ export class Ledger {
     this.last = 0
     this.at = 0
     this.run = null
+    this.startedAt = '' // ISO time of second 0
     this.phase = ''
     this.faults = new Map()
     this.intervals = []
@@ -66,6 +67,7 @@ export class Ledger {
 
   _phase(data) {
     this.phase = data.phase
+    this.startedAt = data.started_at ?? this.startedAt
     if (data.phase === 'done') this.over = true
   }
 

@@ -1,5 +1,6 @@
 // The parts that the live page and the report share: charts, events, logs and the map, and their replay.
 import { Charts } from './charts.js'
+import { showClockOnTimeline } from './clock-hover.js'
 import { EventLog } from './log.js'
 import { Player } from './player.js'
 import { ServiceLogs } from './service-logs.js'
@@ -24,6 +25,7 @@ export class RunView {
       ledger.logMarks = marks
       this.update()
     })
+    showClockOnTimeline()
     hideOwnBanners()
     document.addEventListener('refreshed', hideOwnBanners)
     document.addEventListener('tabshown', () => {

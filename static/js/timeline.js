@@ -51,6 +51,7 @@ export class Timeline {
     for (const band of bands) this._label(band, end)
     if (end !== this.end) this._ticks(end)
     this.end = end
+    Object.assign(this.root.querySelector('.tracks').dataset, { started: this.ledger.startedAt, end })
     this._latency(end, palette)
   }
 

@@ -112,12 +112,10 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     (tmp_path / "closed").unlink()
 
     expect(page.locator("#verdict")).to_contain_text(re.compile(r"Users got errors for \d"))
-    expect(page.locator("#next-step")).to_contain_text("bakery killed")
+    expect(page.locator("#explanation")).to_contain_text("bakery killed")
     expect(page.locator("#basis .pill.ok")).to_have_count(5)
     for part in ("[data-figure=recovery]", "#next-step", "[data-strip=Users]"):
         expect(page.locator(part)).to_be_in_viewport(ratio=1)
-    for text in ("Time to detect", "Recovery time", "Recovery after rollback", "Availability"):
-        expect(page.locator("#recovery").get_by_role("columnheader", name=text)).to_be_visible()
     if folder := os.environ.get("CHAOSBOARD_SCREENSHOTS"):
         page.screenshot(path=Path(folder) / "report.png", full_page=True)
     use_the_tabs(page)
@@ -131,10 +129,15 @@ def use_the_tabs(page: Page) -> None:
     page.keyboard.press("ArrowRight")
     axes = [page.locator(part).bounding_box() for part in ("#chart-latency .nsewdrag >> nth=0", ".time-axis")]
     assert len({(round(axis["x"]), round(axis["width"])) for axis in axes}) == 1
+    for chart in ("#timeline .tracks", "[data-chart=latency] .chart-frame"):
+        page.locator(chart).hover()
+        expect(page.locator(f"{chart} .clock-hover")).to_have_text(re.compile(r"\d\d:\d\d:\d\d"))
     for media, is_shown in (("print", True), ("screen", False)):
         page.emulate_media(media=media)
         expect(page.locator("#faults")).to_be_visible(visible=is_shown)
     page.get_by_role("tab", name="Details").click()
+    for text in ("Time to detect", "Recovery time", "Recovery after rollback", "Availability"):
+        expect(page.locator("#recovery").get_by_role("columnheader", name=text)).to_be_visible()
     times = page.locator("#events time").all_text_contents()
     assert times == sorted(times, reverse=True)
     expect(page.locator("#events")).to_contain_text("Rolled back")

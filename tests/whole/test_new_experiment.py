@@ -26,7 +26,7 @@ JOBS = {  # the two choices, the headline, and the cause
     "cut": (
         "Cut off",
         "Calls from shop to redis",
-        r"Users (got errors for|waited more than) .+ cut off.*Failed",
+        r"(Users got errors for|requests timed out) .+ cut off.*Failed",
         "calls to redis",
     ),
     "data": ("Check data", "redis", r"[\d,]+ of [\d,]+ acknowledged writes lost.*Failed", "redis1"),
@@ -85,7 +85,8 @@ def test_a_main_job_starts_in_five_clicks_and_its_report_explains_it(shop, looke
     expect(verdict).to_contain_text(re.compile("Passed|Failed|Inconclusive"))
     assert re.search(headline, verdict.inner_text(), re.DOTALL)
     assert re.search(r"Recovery time\s+([\d.]+\sm?s|No outage)", recovery.inner_text())
-    assert cause in why.inner_text()
+    assert cause in page.locator("#explanation").text_content()
+    assert re.search("Fix|Next step", why.inner_text())
     for box in (part.bounding_box() for part in (verdict, recovery, why)):
         assert box["y"] + box["height"] <= FIRST_SCREEN
     assert serious(page) == []

@@ -1,5 +1,6 @@
 """The database of the lab's shop is paused, and the shop is watched: set up in the browser, and read in the report."""
 
+import re
 from urllib.parse import urlsplit
 
 import pytest
@@ -56,7 +57,7 @@ def test_the_database_is_paused_and_the_report_tells_how_the_shop_took_it(
         board.api("POST", f"hurt/{fault['record']}/heal")
 
     expect(page.locator("#verdict")).to_contain_text("Failed")
-    expect(page.locator("#next-step")).to_contain_text("shop db paused → shop api → shop → ")
+    expect(page.locator("#explanation")).to_contain_text("shop db paused → shop api → shop → ")
     expect(page.locator("#expectations-table")).to_contain_text("≤ 100 ms")
     for service in ("shop db", "shop api", "shop"):
-        expect(page.locator(f".service[data-strip='{service}']")).to_contain_text("recovered in")
+        expect(page.locator(f".service[data-strip='{service}']")).to_contain_text(re.compile(r"(down|degraded) (≥ )?\d"))

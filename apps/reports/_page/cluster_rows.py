@@ -94,7 +94,7 @@ def _flows(result: Result, workload: WorkloadTimeline, scale: Scale) -> Iterator
 def _shown(periods: Sequence[Period], *, in_doubt: bool) -> list[Period]:
     """A pause that an overloaded host may explain is not shown as one of the service."""
     return [
-        replace(one, state="can't tell") if in_doubt and one.state == "stopped" else one for one in periods
+        replace(one, state="uncertain") if in_doubt and one.state == "stopped" else one for one in periods
     ]
 
 
@@ -108,8 +108,8 @@ def _pause_note(result: Result, periods: Sequence[Period]) -> str:
     last = max(periods, key=lambda period: period.end).state
     if not result.ending:
         return last
-    if any(period.state == "can't tell" for period in periods):
-        return "can't tell"
+    if any(period.state == "uncertain" for period in periods):
+        return "uncertain"
     if last == "stopped":
         return "stopped at the end"
     if not result.timeline:  # intervals are too coarse for a figure

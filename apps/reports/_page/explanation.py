@@ -9,11 +9,13 @@ from apps.runs._access import log_patterns
 from engine import _alerts, text
 from engine.json_object import Json
 from engine.judge import _cluster, _journey_words, _users
-from engine.judge.headline import details, missed
+from engine.judge.headline import details, missed, rank_of
 from engine.judge.result import Cause, Fault, Recovery, Result
 from engine.verdict import Story, Verdict
 
+SAME_MOMENT = 0.5  # seconds
 MAX_FAULTS = 2  # that are named
+ON_TILES = ("effects", "lost writes", "consistency", _users.IMPACT, _users.P99, _users.RECOVER)  # ranks
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,10 @@ class Explanation:
     loss: str = ""
     anomaly: Story | None = None
     scope: str = ""
+    recovery: str = ""
+    is_stated: bool = False  # the headline or a tile has the reason already
+    is_of_data: bool = False
+    outlasts_fault: bool = False  # an outage does, so the figures count later requests too
 
 
 def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explanation:
@@ -51,12 +57,24 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
     more = len(reasons[1:]) + found.more if found else 0
     reason, chain = reason.removesuffix("."), _chain(result, summary)
     loss, scope = result.cluster.explanation if result.cluster else "", " ".join(_cluster.claims(result))
-    explained = Explanation(heading, reason, more, chain, loss=loss, anomaly=_anomaly(result), scope=scope)
+    explained = Explanation(heading, reason, more, chain, loss=loss, anomaly=_anomaly(result), scope=scope,
+        recovery=f"Users recovered as soon as {back} was back." if (back := _users.back_with(result)) else "",
+        is_stated=_is_stated(result, reason), is_of_data=bool(_wrong_data(result)), outlasts_fault=_outlasts_fault(result))
     is_of_alerts = any(each.name in _alerts.JUDGEMENTS for each in missed(result)[:1])
-    if is_of_alerts or _wrong_data(result):  # the errors of requests don't explain that
+    if is_of_alerts or explained.is_of_data:  # the errors of requests don't explain that
         return explained
     excerpt = excerpt if result.impact != "unaffected" else None
     return replace(explained, error=_error(result), excerpt=excerpt)
+
+
+def _is_stated(result: Result, reason: str) -> bool:
+    return reason == result.headline or any(rank_of(worst) in ON_TILES for worst in missed(result)[:1])
+
+
+def _outlasts_fault(result: Result) -> bool:
+    outages = [outage for own in (result.user_recovery, *result.nodes) for outage in own.outages]
+    ends = [fault.healing_at for fault in result.faults if fault.healing_at]
+    return any(outage.end is None or outage.end > min(ends) + SAME_MOMENT for outage in outages if ends)
 
 
 def _anomaly(result: Result) -> Story | None:

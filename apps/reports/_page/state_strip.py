@@ -27,7 +27,7 @@ LOOKS = {  # later ones are drawn over earlier ones
     "writable": Look("leading", USUAL),
     "leader": Look("leading", USUAL),
     "no leader": Look("undecided", USUAL),
-    "can't tell": Look("undecided", TALL),
+    "uncertain": Look("undecided", TALL),
     "old leader": Look("degraded", TALL),
     "stale": Look("degraded", TALL, ("stale on {}",)),
     "inconsistent": Look("degraded", TALL),

@@ -164,13 +164,8 @@ def _note(row: Row, result: Result) -> str:
     if row.kind == "alerts":
         return alerts.note(result)
     if row.recovery and row.recovery.broken:
-        down = row.recovery.out_of_tolerance
-        is_brief = (
-            row.kind != "users"
-            and not row.recovery.in_doubt
-            and 0 < down < MOSTLY * (row.recovery.time_to_recover_from_injected or 0)
-        )
-        return f"down for {text.seconds(down)}" if is_brief else recovery_note(row.recovery)
+        is_down = any(span.status == DOWN for span in row.spans)
+        return recovery_note(row.recovery, "down" if is_down else "degraded")
     if row.kind == "users" and result.impact:
         label = (
             impact_label(result.impact, result.impact_basis)
@@ -180,6 +175,8 @@ def _note(row: Row, result: Result) -> str:
         return result.slower_for or label.lower()
     if any(_share_not_up(row.spans, fault) >= MOSTLY for fault in result.faults):
         return "failed checks" if any(span.status == DOWN for span in row.spans) else "slower"
+    if any(span.status != UP for span in row.spans):
+        return "briefly degraded"
     return "checks stayed up" if result.impact in ("errors", "down") else "no outage"
 
 

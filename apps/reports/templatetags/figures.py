@@ -15,6 +15,7 @@ from django.utils.safestring import SafeString, mark_safe
 
 from engine import text
 from engine.inspection import catalogue
+from engine.judge._users import without_margin
 from engine.judge.result import Fault, Result
 from engine.judge.traffic import in_words
 from engine.parameters import Parameter
@@ -305,8 +306,8 @@ def judged(result: Result) -> list[Judged]:
     rows = []
     for j in judgements:
         service, name = _service_and_name(result, j)
-        expected = text.bound(j.expected)
-        rows.append(Judged(name, j.verdict.value, j.headline, expected, j.measured, j.counted, service))
+        expected, measured = text.bound(j.expected), without_margin(j.measured)
+        rows.append(Judged(name, j.verdict.value, j.headline, expected, measured, j.counted, service))
     if any(row.name == "clean" for row in rows):
         return rows
     verdict = {True: "clean", False: "stuck"}.get(result.clean, "unknown")

@@ -11,12 +11,18 @@ from apps.reports import charts
 from apps.runs.models import Run
 from apps.targets import _colors
 from engine import kinds
-from engine.judge.result import first_sentence
+from engine.judge.result import beyond_headline, first_sentence
 from engine.text import bound
 
 register = template.Library()
 register.filter("legend", charts.legend)
 register.filter("first_sentence", first_sentence)
+
+
+@register.filter
+def after_first_sentence(words: str) -> str:
+    """The first sentence of a finding repeats the run's headline."""
+    return f"{rest}." if (rest := beyond_headline("", words)) else ""
 
 
 @register.filter

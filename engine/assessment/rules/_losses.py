@@ -5,7 +5,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from engine import kinds
-from engine.assessment import paths, questions
+from engine.assessment import _logged, _quotes, paths, questions
 from engine.assessment._stopped import final_exits, stopped_by
 from engine.assessment.observations import Observation
 from engine.assessment.outage_signs import is_back
@@ -18,6 +18,7 @@ from engine.judge.result import Fault
 from engine.target import WORKER
 
 GAP = 1.5  # times the pause between two passes, within which they count as neighbors
+KILL_TIME = 1.0  # seconds after the injection in which a node may still acknowledge a write
 
 
 class Cause(Enum):
@@ -27,6 +28,7 @@ class Cause(Enum):
     WAITING = auto()  # the jobs may still be in their queue
     CRASHED = auto()  # the same, because their worker has exited
     UNDECIDED = auto()  # a killed queue forgot them, or its worker had taken them
+    UNSEEN = auto()  # nothing shows that they ever reached the store, nor who dropped them
 
 
 class Loss(NamedTuple):
@@ -77,25 +79,73 @@ def _blame(observation: Observation, wrong: Wrong) -> tuple[Cause, str]:
             return Cause.WAITING, (*workers, failed.name)[0]
         if not observation.healed_idle:
             return Cause.STOPPED, (*workers, caller)[0]
-    if not (is_store and observation.has(Trait.ENDS_NODE)):
+    if not (is_store and observation.on_nodes):
         return Cause.DROPPED, caller
-    if failed.nodes > 1 or _has_forgotten(observation, wrong, is_queue=bool(workers)):
-        return Cause.FORGOTTEN, failed.name
-    if workers and _may_have_been_queued(observation, wrong):
-        operations = observation.result.operations
-        if not (operations and operations.acknowledged) or operations.lost is None:
-            return Cause.UNDECIDED, failed.name
-        if operations.lost:  # the workload has shown that the store forgets
-            return Cause.FORGOTTEN, failed.name
+    return _blame_at_store(observation, wrong, workers)
+
+
+def _blame_at_store(observation: Observation, wrong: Wrong, workers: list[str]) -> tuple[Cause, str]:
+    """For a fault on the nodes of a store. The store is blamed only for writes that it is known to have had."""
+    store, has_ended = observation.dependency, observation.has(Trait.ENDS_NODE)
+    if has_ended and wrong.effect.vanished and wrong.effect.store in ("", store):
+        return Cause.FORGOTTEN, store
+    if worker := next((name for name in workers if _has_failed_jobs(observation, wrong, name)), None):
+        return Cause.DROPPED, worker
+    is_called = observation.chain(wrong.journey) is not None
+    writer = observation.caller(wrong.journey) if is_called else (*workers, wrong.journey.service)[0]
+    if not has_ended:
+        return Cause.UNSEEN if workers and wrong.effect.store == store else Cause.DROPPED, writer
+    operations = observation.result.operations
+    lost_by_workload = operations.lost if operations and operations.acknowledged else None
+    if _fits_forgetting(observation, wrong, is_queue=bool(workers)):
+        if lost_by_workload or (is_called and _was_acknowledged(observation, wrong, workers)):
+            return Cause.FORGOTTEN, store
+        return Cause.UNSEEN, writer
+    if workers and _may_have_been_queued(observation, wrong) and lost_by_workload != 0:
+        return Cause.FORGOTTEN if lost_by_workload else Cause.UNDECIDED, store
     while_down = sum(observation.fault.injected_at <= mark.at < observation.end for mark in wrong.marks)
     is_swallowed = while_down > 1 and 2 * while_down >= wrong.journey.under.passes
-    return Cause.DROPPED, workers[0] if workers and not is_swallowed else caller
+    if is_swallowed or not workers or _is_cluster(observation):
+        return Cause.DROPPED, writer
+    return (Cause.UNSEEN, writer) if wrong.effect.store == store else (Cause.DROPPED, workers[0])
+
+
+def _has_failed_jobs(observation: Observation, wrong: Wrong, worker: str) -> bool:
+    """Whether the worker's errors match the loss: one names a lost test ID, or its writes to the store failed.
+
+    Errors alone are not enough, because any worker logs some while its queue is down.
+    """
+    subject = _quotes.Subject.of(observation.plan, worker, observation.dependency)
+    errors = _quotes.quotable(_logged.logs(observation, worker), subject)
+    if any(mark.mark in error.row["text"] for error in errors for mark in wrong.marks):
+        return True
+    is_only_writer = observation.chain(wrong.journey) is None
+    is_destination = wrong.effect.store == observation.dependency
+    may_have_forgotten = _is_volatile(observation) and not wrong.effect.usual_delay
+    are_enough = sum(error.row["count"] for error in errors) >= wrong.number
+    return are_enough and (is_only_writer or (is_destination and not may_have_forgotten))
+
+
+def _was_acknowledged(observation: Observation, wrong: Wrong, workers: list[str]) -> bool:
+    """Whether the answer to the user stands for the store's answer. It doesn't if the write may follow later."""
+    is_destination = wrong.effect.store == observation.dependency
+    may_follow = is_destination and bool(workers or wrong.effect.usual_delay)
+    return _is_volatile(observation) and not may_follow
+
+
+def _is_volatile(observation: Observation) -> bool:
+    """Whether the end of a node can cost acknowledged writes. A sender decides whether a broker stores its message."""
+    kind = kinds.of(paths.service(observation.plan, observation.dependency).kind)
+    return _is_cluster(observation) or kind.is_broker or not kind.durable
+
+
+def _is_cluster(observation: Observation) -> bool:
+    return paths.service(observation.plan, observation.dependency).nodes > 1
 
 
 def _may_have_been_queued(observation: Observation, wrong: Wrong) -> bool:
     """Whether the journey writes to a store that keeps data in memory, and lost only its last jobs before the kill."""
-    store = kinds.of(paths.service(observation.plan, observation.dependency).kind)
-    is_volatile = store.is_broker or not store.durable  # a sender decides whether its message is stored
+    is_volatile = _is_volatile(observation) and not _is_cluster(observation)
     since = observation.fault.injected_at - _last_moment(observation, wrong, is_queue=True)
     # A kill takes a moment. If passes fail without the store, it has taken each one that succeeded.
     until = observation.end if observation.is_lasting(wrong.journey) else observation.fault.injected_at
@@ -112,8 +162,8 @@ def _last_moment(observation: Observation, wrong: Wrong, *, is_queue: bool) -> f
     return (wrong.journey.whole.usual_p50 or 0.0) + (GAP + is_queue) * _pause(observation, wrong)
 
 
-def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) -> bool:
-    """Whether the only node of a store lost what it had acknowledged.
+def _fits_forgetting(observation: Observation, wrong: Wrong, *, is_queue: bool) -> bool:
+    """Whether the times of the losses fit a store that forgot them.
 
     A store forgets its latest writes first, and none that it takes after its restart. Other losses were on their way
     to it or from it. The last job of a queue may have been on its way to a worker.
@@ -121,8 +171,9 @@ def _has_forgotten(observation: Observation, wrong: Wrong, *, is_queue: bool) ->
     A journey that does not notice the outage writes later, as in batches. If its losses go on across the end of the
     node, they never reached the store. For other journeys, that only shows a kill that took a moment.
     """
-    if wrong.effect.vanished:
-        return True
+    if _is_cluster(observation):
+        delays = [mark.at - observation.fault.injected_at for mark in wrong.marks]
+        return min(delays) <= 0 or max(delays) < KILL_TIME
     times = [
         mark.at for mark in wrong.effect.marks if mark.kind == LOST and observation.step.question(mark.fault)
     ]

@@ -10,15 +10,20 @@ from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Ou
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import LOST
+from engine.kinds import of as kind_of
 
 OF_KILLED_WORKER = (
-    "Acknowledge each job only when it is done. If the broker still has these jobs, shorten the time after which "
-    "it delivers them again, or raise the effect's `within`."
+    "Acknowledge each job only when it is done, so that it stays in its queue if the worker dies. "
+    "If the queue still has these jobs, shorten the time after which it delivers them again."
+)
+_OF_FAILED_JOB = "Make {worker} retry a job when its call to {dependency} fails, and remove the job from its queue only when it is done."
+_OF_SUBSCRIBER = (
+    " If it uses pub/sub, use a durable queue instead: a disconnected subscriber misses messages."
 )
 
 
 class LostEffect(Rule):
-    """The user got a confirmation, but a caller or a worker has dropped the work, so its effect is missing.
+    """The user got a confirmation, but a caller or a worker has dropped the work, so its data is missing.
 
     Jobs that are still queued are no finding, and neither are losses that also happen without a fault.
 
@@ -28,12 +33,9 @@ class LostEffect(Rule):
     never arrives.
     """
 
-    title = "Lost effect"
+    title = "Lost job"
     harm = 80
-    fix = (
-        "Keep each job until it is done: use an outbox, or acknowledge it last. Return an error if a write fails. "
-        "Pub/sub keeps nothing for a subscriber that is away."
-    )
+    fix = "Return an error if a write fails. If the work follows the response, keep it in an outbox or a queue until it is done."
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
@@ -48,28 +50,54 @@ class LostEffect(Rule):
         if wrong := effect_rules.without_fault(observation, LOST):
             yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
         if loss := losses.get(Cause.CRASHED):
-            yield NotMeasured(f"Lost effects: {loss.service} had exited, so the missing jobs may still wait")
+            yield NotMeasured(f"Lost jobs: {loss.service} had exited, so the missing jobs may still wait")
         if loss := losses.get(Cause.WAITING):
-            reason = (
-                f"Lost effects: {loss.service} had not resumed its work, so the missing jobs may still wait"
-            )
+            reason = f"Lost jobs: {loss.service} had not resumed its work, so the missing jobs may still wait"
             yield NotMeasured(
-                reason, "See why it was idle, or raise the effect's `within`.", is_inconclusive=True
+                reason, "See why it was idle, or let the data check wait longer.", is_inconclusive=True
             )
         if loss := losses.get(Cause.UNDECIDED):
             yield _of_queue_or_worker(observation, loss)
         if loss := losses.get(Cause.DROPPED):
-            found = effect_rules.found(
-                loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
-            )
-            is_killed = observation.dependency == loss.service
-            is_worker = paths.in_background(observation.plan, loss.service)
-            # A consumer that drops failed jobs loses them before this kill too, so other questions tell more.
-            is_interrupted = observation.has(Trait.INTERRUPTS_JOBS)
-            fix = OF_KILLED_WORKER if is_interrupted or (is_killed and is_worker) else ""
-            yield replace(found, fix=fix, directness=is_killed - is_interrupted)
+            yield _dropped(observation, loss)
+        elif loss := losses.get(Cause.UNSEEN):
+            yield _on_the_way(observation, loss)
         else:
             yield from _losses.cleared(observation, losses)
+
+
+def _dropped(observation: Observation, loss: _losses.Loss) -> Found:
+    is_killed = observation.dependency == loss.service
+    is_worker = paths.in_background(observation.plan, loss.service)
+    # A consumer that drops failed jobs loses them before this kill too, so other questions tell more.
+    is_interrupted = observation.has(Trait.INTERRUPTS_JOBS)
+    if is_interrupted or (is_killed and is_worker):
+        fix = OF_KILLED_WORKER
+    else:
+        dependency = paths.service(observation.plan, observation.dependency)
+        fix = (
+            _OF_FAILED_JOB.format(worker=loss.service, dependency=dependency.name)
+            if is_worker
+            else LostEffect.fix
+        )
+        fix += _OF_SUBSCRIBER if kind_of(dependency.kind).has_pub_sub else ""
+    sentence = f"{loss.text} {observation.circumstance}, although acknowledged"
+    found = effect_rules.found(loss.service, sentence, loss.wrong)
+    return replace(found, fix=fix, directness=is_killed - is_interrupted)
+
+
+def _on_the_way(observation: Observation, loss: _losses.Loss) -> Found:
+    store = observation.dependency
+    sentence = (
+        f"{loss.text} {observation.circumstance}, although acknowledged. "
+        f"The data was never seen in {store}, so it may have been lost on the way there"
+    )
+    writers = text.join(list(observation.step.callers) or [loss.service])
+    fix = (
+        f"Check that a failed write to {store} is retried or reported to the user. "
+        f"Search the logs of {writers} for the lost test IDs."
+    )
+    return replace(effect_rules.found(loss.service, sentence, loss.wrong), fix=fix, directness=-1)
 
 
 def _of_queue_or_worker(observation: Observation, loss: _losses.Loss) -> Found:

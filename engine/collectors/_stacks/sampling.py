@@ -21,7 +21,7 @@ from engine.drivers._ssh import remote_engine
 from engine.drivers.kubernetes import Kubernetes
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes, under_exec
-from engine.host._code import Preloads, go_binary, own_code, sources
+from engine.host._code import Preloads, distributions, go_binary, sources
 from engine.json_object import Json
 from engine.target import Node
 
@@ -160,7 +160,7 @@ class Sampler:
 
     def _read(self, node: Node, pid: int, main: int, preloads: Preloads | None) -> Json | None:
         if pid not in self._packages:
-            self._packages[pid] = own_code.packages(pid) or own_code.packages(main)
+            self._packages[pid] = distributions.own_packages(pid) or distributions.own_packages(main)
         root = processes.link(f"/proc/{pid}/cwd")
         if not (threads := [t for t in _threads(pid, node, preloads, root, self._packages[pid]) if t.frames]):
             return None

@@ -19,7 +19,7 @@ from engine.drivers._logs.stream import Logs, LogStream
 from engine.drivers._ssh.remote_engine import RemoteDriver
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes
-from engine.host._code import own_code, sources
+from engine.host._code import distributions, own_code, sources
 from engine.host._footprints import is_forwarder
 from engine.target import Node, Target
 from engine.target.capabilities import Host
@@ -114,7 +114,7 @@ class NodeLogs:
 
     def _add_packages(self, pids: list[int]) -> None:
         if not self.sources:
-            self.own = self.own.union(*map(own_code.packages, pids[:MAX_PROGRAMS]))
+            self.own = self.own.union(*map(distributions.own_packages, pids[:MAX_PROGRAMS]))
             self.command = next(filter(None, map(own_code.command_package, pids[:MAX_PROGRAMS])), "")
         self.sources = sources.of_processes(pids[:MAX_PROGRAMS]) or self.sources
         self.folders.update(self.sources.folders if self.sources else ())

@@ -98,11 +98,20 @@ def strangers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict
     writers = {
         pid for pid, link in holders if pid not in related and _has_flag(link, os.O_WRONLY | os.O_RDWR)
     }
-    programs = {_program(pid) for pid in family} if writers else set()
-    return {pid: processes.short(pid) for pid in writers if _program(pid) not in programs}
+    # A server may have started a child since `family` was listed, as PostgreSQL does for each connection.
+    others = {pid: _program(pid) for pid in writers if family[0] not in processes.ancestors(pid)}
+    programs = {_program(pid) for pid in family} if others else set()
+    return {pid: processes.short(pid) for pid, program in others.items() if program and program not in programs}
 
 
 def _program(pid: int) -> tuple[str, ...]:
+    """Is empty if the process has ended.
+
+    A child of a native server shows its current work in its title, as in `postgres: anna shop idle`. That part does
+    not count, so that a restarted server recognizes the children that its predecessor left behind.
+    """
     with suppress(psutil.Error):
-        return psutil.Process(pid).cwd(), *psutil.Process(pid).cmdline()
+        process = psutil.Process(pid)
+        words, title = process.cmdline(), f"{os.path.basename(process.exe())}: "
+        return (process.cwd(), title) if " ".join(words).startswith(title) else (process.cwd(), *words)
     return ()

@@ -118,11 +118,11 @@ class Process:
             os.path.normpath(str(path).removeprefix(self.root)) for path in self.path(folder).glob(pattern)
         ]
 
-    def read(self, name: str) -> str:
+    def read(self, name: str, limit: int = MAX_READ) -> str:
         if not (path := self.path(name)).is_file():
             return ""
         with path.open(encoding="utf-8", errors="replace") as file:
-            return file.read(MAX_READ)
+            return file.read(limit)
 
 
 class JavaCommand(NamedTuple):

@@ -20,6 +20,7 @@ from engine.verdict import Judgement, Verdict
 
 SAME_TIME = 1.0  # seconds by which a recovery time may differ from that at best
 FAILING = {"errors", "down"}  # impacts
+RECOVERY_TIMES = ("recovers", "recovery after rollback", _users.RECOVER, _users.AFTER_ROLLBACK)  # judgements
 
 
 @dataclass
@@ -67,9 +68,10 @@ class Doubts:
             return certain
         if certain.measured in (seen.measured, NOT_RECOVERED) or not _is_in_doubt(seen, met):
             return seen
-        return replace(
-            certain, headline=f"{certain.headline} at best", measured=f"{certain.measured} at best"
-        )
+        if seen.name.rpartition(": ")[2] not in RECOVERY_TIMES:
+            return replace(certain, headline=f"{certain.headline}, even allowing for the overloaded host")
+        took = f"at least {certain.measured}"
+        return replace(certain, headline=certain.headline.replace(certain.measured, took, 1), measured=took)
 
     def marked(self, seen: Result) -> Result:
         """Returns the result with `in_doubt` on each such recovery, and without an impact that is in doubt."""
@@ -115,7 +117,7 @@ def _compared(seen: Recovery, best: Recovery | None) -> Recovery:
         differs = seen.broken and (took != at_best or not best.broken)
     else:
         differs = took - at_best > SAME_TIME
-    return replace(seen, in_doubt=True) if differs else seen
+    return replace(seen, in_doubt=True, at_least=at_best) if differs else seen
 
 
 def _with_users(seen: Result, best: Result) -> Result:

@@ -9,7 +9,7 @@ from engine import text
 from engine.judge.journey_result import EffectResult, JourneyResult
 from engine.verdict import Verdict
 
-__all__ = ["Fate", "Words", "Writes", "as_done", "described", "is_participle", "worst"]
+__all__ = ["Fate", "Words", "Writes", "as_done", "described", "is_participle", "longest_delay", "worst"]
 
 MIN_LATE = 1.0  # seconds beyond the usual delay; the measurement is no finer
 WRITE, STORED = "write", "stored"  # where the names give no noun, and no verb
@@ -46,6 +46,7 @@ class Writes(NamedTuple):
     lost: int | None
     total: int
     noun: str  # in the singular
+    missing: int = 0  # lost or still queued
 
     @property
     def sentence(self) -> str:
@@ -76,6 +77,10 @@ def _was(number: int) -> str:
     return "was" if number == 1 else "were"
 
 
+def _up_to(delay: float) -> str:
+    return f"up to {round(delay)} s late" if delay < 60 else f"up to {text.seconds(delay)} late"
+
+
 class Words:
     """`2 of 58 orders were charged twice` where the names allow it; else `buy now: 2 of 58 writes were in ledger twice`.
 
@@ -95,7 +100,7 @@ class Words:
 
     def lost(self, lost: int, total: int) -> str:
         """An order that was stored, but never mailed, is not a lost order."""
-        is_stored = self._done.startswith((STORED, "saved"))
+        is_stored = self._done.startswith((STORED, "saved", "in "))
         return f"{self._some(lost, total)} lost" if is_stored else self.missing(lost, total)
 
     def missing(self, lost: int, total: int) -> str:
@@ -121,8 +126,7 @@ class Words:
     def delayed(self, delay: float | None) -> str:
         if delay is None:
             return f"{self._prefix}{'some' if self._prefix else 'Some'} {self.noun}s were {self._done} late"
-        shown = f"{round(delay)} s" if delay < 60 else text.seconds(delay)
-        return self._all(f"were {self._done} up to {shown} late")
+        return self._all(f"were {self._done} {_up_to(delay)}")
 
     def _twice(self, most: int) -> str:
         return f"{self._done} twice{' or more' if most > 2 else ''}"
@@ -148,7 +152,7 @@ def described(journey: str, effect: EffectResult, *, names_journey: bool = False
     fates, clauses = zip(*(list(_problems(words, effect)) or [_arrived(words, effect)]), strict=True)
     is_open = effect.lost is None or effect.still_arriving or fates[0] is Fate.STALLED
     lost = None if is_open else (effect.lost or 0) - effect.stalled
-    return Writes(fates[0], clauses, lost, effect.acknowledged, words.noun)
+    return Writes(fates[0], clauses, lost, effect.acknowledged, words.noun, effect.missing or effect.lost or 0)
 
 
 def worst(journeys: Iterable[JourneyResult]) -> Writes | None:
@@ -160,6 +164,24 @@ def worst(journeys: Iterable[JourneyResult]) -> Writes | None:
 
     pairs = [(effect, described(journey.name, effect)) for journey in journeys for effect in journey.effects]
     return min(pairs, key=rank)[1] if pairs else None
+
+
+def longest_delay(journeys: Iterable[JourneyResult]) -> str:
+    """`events were up to 21 s late`, even if others were lost. Empty if no delay was measured."""
+    delays = [
+        (effect.delay, _noun(journey.name, effect.name))
+        for journey in journeys
+        for effect in journey.effects
+        if effect.delay and _is_late(effect)
+    ]
+    if not delays:
+        return ""
+    delay, noun = max(delays)
+    return f"{noun}s were {_up_to(delay)}"
+
+
+def _is_late(effect: EffectResult) -> bool:
+    return (effect.delay or effect.least_delay or 0.0) >= (effect.usual_delay or 0.0) + MIN_LATE
 
 
 def _problems(words: Words, effect: EffectResult) -> Iterator[tuple[Fate, str]]:
@@ -191,6 +213,6 @@ def _problems(words: Words, effect: EffectResult) -> Iterator[tuple[Fate, str]]:
 
 
 def _arrived(words: Words, effect: EffectResult) -> tuple[Fate, str]:
-    if (effect.delay or effect.least_delay or 0.0) < (effect.usual_delay or 0.0) + MIN_LATE:
+    if not _is_late(effect):
         return Fate.INTACT, words.as_expected(effect.acknowledged, effect.times)
     return Fate.LATE, words.delayed(effect.delay) + (", and none was lost" if effect.lost == 0 else "")

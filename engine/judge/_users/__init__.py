@@ -1,5 +1,6 @@
 """What users met during a run: who stands for them, the impact on them, its limits, and the words for it."""
 
+from engine.judge._stored_sentences import without_margin
 from engine.judge._users.audience import user_probes, watched_summary
 from engine.judge._users.basis import (
     HEALTH_CHECKS,
@@ -10,31 +11,33 @@ from engine.judge._users.basis import (
 )
 from engine.judge._users.fault_words import fault_words
 from engine.judge._users.impact import slow_above
-from engine.judge._users.limits import IMPACT, LIMITS, RECOVER, judged
+from engine.judge._users.limits import AFTER_ROLLBACK, IMPACT, LIMITS, P99, RECOVER, judged
 from engine.judge._users.live import live_tiles
 from engine.judge._users.live_cluster import live_cluster_tiles
-from engine.judge._users.outage_end import with_outage_end
+from engine.judge._users.outage_end import back_with, with_outage_end
+from engine.judge._users.recovery_tile import recovery_note, severity
 from engine.judge._users.sources import from_events, from_recording
 from engine.judge._users.tile import Tile
 from engine.judge._users.tiles import (
     has_no_stale_read,
     key_figures,
-    recovery_note,
     request_tiles,
-    severity,
     tiles,
 )
 from engine.judge._users.words import fault_of, sentences, victims, waited, when, words_of
 
 __all__ = [
+    "AFTER_ROLLBACK",
     "HEALTH_CHECKS",
     "IMPACT",
     "LIMITS",
     "MOSTLY_TIMEOUTS",
+    "P99",
     "PROCESS_CHECKS",
     "RECOVER",
     "TIMEOUTS",
     "Tile",
+    "back_with",
     "fault_of",
     "fault_words",
     "from_events",
@@ -57,5 +60,6 @@ __all__ = [
     "watched_summary",
     "when",
     "with_outage_end",
+    "without_margin",
     "words_of",
 ]

@@ -2,7 +2,8 @@
 
 from engine import text
 from engine.judge._users.limits import IMPACT, RECOVER
-from engine.judge._users.tile import NOT_MEASURED, Tile, limit_in_words, limit_of, tone_of
+from engine.judge._users.outage_end import lasted_as_the_fault
+from engine.judge._users.tile import NOT_MEASURED, UNCERTAIN, Tile, fitted, limit_in_words, limit_of, tone_of
 from engine.judge.cluster_limits import FAILOVER, NEW_LEADER
 from engine.judge.cluster_result import Cluster
 from engine.judge.result import Result
@@ -22,14 +23,15 @@ def writes(result: Result, cluster: Cluster, last: str) -> Tile:
         return Tile(WRITES, "No pause", "ok", [f"{text.count(failed, 'write')} failed"] if failed else [])
     took = text.seconds(pause.duration)
     if pause.in_doubt:
-        return Tile(WRITES, "Can't tell", "unknown", [result.doubt])
+        return Tile(WRITES, f"≤ {took}" if pause.resumed else "Can't tell", "unknown", [UNCERTAIN])
     if not pause.resumed:
         tone = "bad" if result.verdict is Verdict.VIOLATED else "warn"
         return Tile(WRITES, f"> {took}", tone, ["until the end of the run"])
-    notes = [limit_in_words(limit), last and f"last run: {text.uncapitalize(last)}"]
+    cause = "as long as the fault lasted" if lasted_as_the_fault(result) else ""
     if waited := result.user_recovery.own_wait:
-        notes.append(f"including {text.seconds(waited)} that chaosboard waited")
-    return Tile(WRITES, took, tone_of(limit, affected=True), list(filter(None, notes)))
+        cause = f"includes {text.seconds(waited)} waiting for a restart"
+    notes = fitted(cause, limit_in_words(limit), last and f"last run: {text.uncapitalize(last)}")
+    return Tile(WRITES, took, tone_of(limit, affected=True), notes)
 
 
 def leader(result: Result, cluster: Cluster) -> Tile:
@@ -43,12 +45,12 @@ def leader(result: Result, cluster: Cluster) -> Tile:
     if replaced := [takeover for takeover in cluster.takeovers if takeover.to]:
         slowest = max(replaced, key=lambda takeover: takeover.after or 0.0)
         tone = "bad" if limit and limit.verdict is Verdict.VIOLATED else "plain"
-        notes = [" · ".join(filter(None, [f"{slowest.from_} → {slowest.to}", limit_in_words(limit)]))]
-        return Tile(LEADER, text.seconds(slowest.after), tone, [*notes, *setting])
+        notes = fitted(f"{slowest.from_} → {slowest.to}", limit_in_words(limit), *setting)
+        return Tile(LEADER, text.seconds(slowest.after), tone, notes)
     if cluster.takeovers:
         lasted = text.seconds(max(takeover.fault_lasted for takeover in cluster.takeovers))
         why = ["no automatic failover was found"] if cluster.failover_timeout == 0 else setting
-        return Tile("New leader", "None", tone_of(limit, affected=True), [f"within {lasted}", *why])
+        return Tile("New leader", "None", tone_of(limit, affected=True), fitted(f"within {lasted}", *why))
     if changes := [change for change in result.leader_changes if change.to]:
         return Tile("Leader changes", f"{len(changes):,}", "plain", [f"{cluster.leader} → {changes[-1].to}"])
     return Tile("Leader", cluster.leader, "plain", ["no other node took over"])
@@ -66,7 +68,7 @@ def reads(result: Result, cluster: Cluster) -> Tile:
         where = f", on {text.join(cluster.stale_on)}" if cluster.stale_on else ""
         return Tile(READS, "Stale", tone, [f"up to {text.seconds(cluster.stale_for)}{where}"])
     if wrong:
-        return Tile(READS, "Inconsistent", tone)
+        return Tile(READS, "Inconsistent", tone, ["see the Data tab"])
     if not cluster.reads or any(replica.state == "differs" for replica in cluster.replicas):
         return _replicas(cluster)
     if not result.checks or result.checks[0].verdict is not Verdict.HELD:

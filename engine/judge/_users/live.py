@@ -6,12 +6,12 @@ from engine import text
 from engine.events import Interval
 from engine.json_object import Json
 from engine.judge._users.audience import user_probes
+from engine.judge._users.recovery_tile import RECOVERY
 from engine.judge._users.tile import NOT_MEASURED, Tile
 from engine.judge._users.tiles import (
     FAILED,
     LATENCY,
     LOST,
-    RECOVERY,
     failed_requests,
     too_few_succeeded,
 )

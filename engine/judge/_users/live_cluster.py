@@ -23,7 +23,7 @@ def live_cluster_tiles(
     reads = sum(ops["ok"] for ops in operations) - writes
     now = intervals[-1]["t"] + intervals[-1]["width"] if intervals else 0.0
     return {
-        "lost": Tile(LOST, PENDING, "unknown", [LATER, f"{writes:,} acknowledged so far"]),
+        "lost": Tile(LOST, PENDING, "unknown", [f"{writes:,} acknowledged, checked at the end"]),
         "writes": _writes(so_far.timeline.writes if so_far.timeline else ()),
         "leader": _leader(so_far, now),
         "reads": _reads(reads, has_violation),
@@ -64,4 +64,4 @@ def _reads(answered: int, has_violation: bool) -> Tile:
         return Tile(READS, "Inconsistent", "bad", ["see the Data tab"])
     if not answered:
         return Tile("Replicas", PENDING, "unknown", [LATER])
-    return Tile(READS, PENDING, "unknown", [LATER, f"{answered:,} answered so far"])
+    return Tile(READS, PENDING, "unknown", [f"{answered:,} answered, checked at the end"])

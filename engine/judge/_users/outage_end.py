@@ -40,6 +40,30 @@ def with_outage_end(run: Recording, result: Result) -> Result:
     return replace(result, outage_ended_by=ROLLBACK, service_recovery_time=rest, outage_end_text=words)
 
 
+def lasted_as_the_fault(result: Result) -> bool:
+    """Whether the outage began with the only fault, and ended with its rollback."""
+    recovery = result.user_recovery
+    if result.outage_ended_by != ROLLBACK or len(result.faults) > 1 or len(recovery.outages) > 1:
+        return False
+    began_after = recovery.outages[0].start - result.faults[0].injected_at
+    return max(began_after, result.service_recovery_time or 0.0) < _precision(result)
+
+
+def back_with(result: Result) -> str:
+    """Returns the service that chaosboard started again, if users recovered as soon as it answered."""
+    back = result.users and result.users.recovery.recovered_at
+    if result.outage_ended_by != START or not back:
+        return ""
+    fault = [fault for fault in result.faults if fault.injected_at < back][-1]
+    nodes = (node for node in result.nodes if node.service == fault.service and node.node in fault.nodes)
+    ready = max((node.recovered_at or 0.0 for node in nodes), default=0.0)
+    return fault.service or result.target if abs(back - ready) < _precision(result) else ""
+
+
+def _precision(result: Result) -> float:
+    return SAME_MOMENT + (result.user_recovery.uncertainty or 0.0)
+
+
 def _start_in_words(run: Recording, result: Result, fault: Fault, started: float) -> str:
     _, _, name, is_singular = words_of(run, fault)
     it, they = ("it", "it") if is_singular else ("them", "they")

@@ -8,10 +8,12 @@ from engine.judge.result import Result
 from engine.verdict import Judgement, Verdict
 
 NOT_MEASURED = "Not measured"
+UNCERTAIN = "uncertain: this host was overloaded"
+LINE_LENGTH = 42  # characters that fit below a figure
 
 
 class Tile(NamedTuple):
-    """`tone` is ok, warn, bad, plain or unknown. Each of `notes` is a line."""
+    """`tone` is ok, warn, bad, plain or unknown. A tile shows the first of `notes`, and *Details* shows all."""
 
     name: str
     value: str
@@ -20,6 +22,29 @@ class Tile(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.name}: {self.value}" + (f" ({'; '.join(self.notes)})" if self.notes else "")
+
+
+def fitted(*parts: str) -> list[str]:
+    """Returns notes whose first line has as many of the leading parts as fit."""
+    notes = list(filter(None, parts))
+    while len(notes) > 1 and len(line := " · ".join(notes[:2])) <= LINE_LENGTH:
+        notes[:2] = [line]
+    return notes
+
+
+def not_measured(name: str, *notes: str) -> Tile:
+    return Tile(name, NOT_MEASURED, "unknown", list(filter(None, notes)))
+
+
+def why_missing(result: Result) -> str:
+    return "the run ended too early" if result.started else "the run did not start"
+
+
+def of_users(result: Result, name: str) -> str:
+    """The name of a limit of the journey or service that stands for users."""
+    recovery = result.user_recovery
+    subject = recovery.probe if recovery.journey else recovery.service
+    return f"{subject}: {name}" if subject else name
 
 
 def limit_of(result: Result, *names: str) -> Judgement | None:

@@ -1,19 +1,18 @@
 """The key figures of a run in words. Pages, messages, exports and the terminal all take them from here."""
 
-from math import inf
-
 from engine import text
 from engine.judge import _alerting, _journey_words
 from engine.judge._users import cluster_tiles
 from engine.judge._users.basis import PROCESS_CHECKS, impact_label
 from engine.judge._users.impact import MIN_FOR_PERCENTILE, UNAFFECTED, slow_above
-from engine.judge._users.limits import AFTER_ROLLBACK, IMPACT, P99, RECOVER
-from engine.judge._users.tile import NOT_MEASURED, Tile, limit_in_words, limit_of, tone_of
+from engine.judge._users.limits import IMPACT, P99, RECOVER
+from engine.judge._users.recovery_tile import recovery_tile
+from engine.judge._users.tile import NOT_MEASURED, UNCERTAIN, Tile, fitted, limit_in_words, limit_of, not_measured, of_users, tone_of, why_missing
 from engine.judge._users.words import waited
-from engine.judge.result import Recovery, Result, Users
+from engine.judge.result import Result, Users
 from engine.verdict import Verdict
 
-RECOVERY, FAILED, LATENCY, LOST = "Recovery time", "Failed requests", "Latency, p99", "Lost writes"
+FAILED, LATENCY, LOST = "Failed requests", "Latency, p99", "Lost writes"
 REQUESTS = {"journeys": "requests", "workload": "operations"}  # by the source of the users
 ABOVE_P99 = 0.01  # share of requests
 
@@ -35,11 +34,11 @@ def request_tiles(result: Result, last_recovery: str = "") -> dict[str, Tile]:
     if (users := result.users) and users.requests:
         failed, latency = _failed(result, users), _latency(result, users)
         if result.doubt and not result.impact:
-            failed, latency = (_in_doubt(tile, result.doubt) for tile in (failed, latency))
+            failed, latency = _in_doubt(failed), _in_doubt(latency)
     else:
-        failed, latency = (_unknown(name, _why_no_requests(result)) for name in (FAILED, LATENCY))
+        failed, latency = (not_measured(name, _why_no_requests(result)) for name in (FAILED, LATENCY))
     return {
-        "recovery": _recovery(result, last_recovery),
+        "recovery": recovery_tile(result, last_recovery),
         "failed": failed,
         "latency": latency,
         "lost": _lost(result),
@@ -67,18 +66,6 @@ def key_figures(result: Result) -> list[str]:
     return [*lines, result.outage_end_text] if result.outage_end_text else lines
 
 
-def severity(recovery: Recovery) -> tuple[bool, float]:
-    return recovery.broken, recovery.time_to_recover_from_injected or inf
-
-
-def recovery_note(recovery: Recovery) -> str:
-    """For a recovery after an outage."""
-    took = recovery.time_to_recover_from_injected
-    if recovery.in_doubt:
-        return "recovery not measured"
-    return "not recovered" if took is None else f"recovered in {recovery.in_words}"
-
-
 def has_no_stale_read(result: Result) -> bool:
     return any(check.name == "linearizable" and check.verdict is Verdict.HELD for check in result.checks)
 
@@ -88,10 +75,10 @@ def failed_requests(users: Users, tone: str) -> Tile:
     total = f"{users.requests:,} {REQUESTS.get(users.source, 'health checks')}"
     if users.timed_out and not users.errors:
         notes = [f"{users.timed_out:,} of {total} {waited(users)}", "none got an error"]
-        return Tile("Unanswered requests", text.share(users.timed_out / users.requests), tone, notes)
+        return Tile("Timeouts", text.share(users.timed_out / users.requests), tone, notes)
     notes = [f"{users.errors:,} of {total}"]
     if users.timed_out:
-        notes.append(f"{users.timed_out:,} more {waited(users)}")
+        notes[0] += f", and {users.timed_out:,} timed out"
     return Tile(FAILED, text.share(users.errors / users.requests), tone if users.failed else "ok", notes)
 
 
@@ -103,12 +90,8 @@ def too_few_succeeded(users: Users) -> str:
     return f"only {text.count(good, 'request')} succeeded" if good else "no request succeeded"
 
 
-def _unknown(name: str, *notes: str) -> Tile:
-    return Tile(name, NOT_MEASURED, "unknown", list(filter(None, notes)))
-
-
-def _in_doubt(tile: Tile, why: str) -> Tile:
-    return tile._replace(tone="plain", notes=[*tile.notes, f"in doubt: {why}"])
+def _in_doubt(tile: Tile) -> Tile:
+    return tile._replace(tone="plain", notes=[UNCERTAIN, *tile.notes])
 
 
 def _why_no_requests(result: Result) -> str:
@@ -117,72 +100,30 @@ def _why_no_requests(result: Result) -> str:
     return "no request met the fault: make it longer" if result.faults else "no fault was recorded"
 
 
-def _why_missing(result: Result) -> str:
-    return "the run ended too early" if result.started else "the run did not start"
-
-
-def _of_users(result: Result, name: str) -> str:
-    """The name of a limit of the journey or service that stands for users."""
-    recovery = result.user_recovery
-    subject = recovery.probe if recovery.journey else recovery.service
-    return f"{subject}: {name}" if subject else name
-
-
-def _line(*parts: str) -> str:
-    return " · ".join(filter(None, parts))
-
-
-def _recovery(result: Result, last: str) -> Tile:
-    recovery = result.user_recovery
-    if not result.started or recovery.availability is None:
-        return _unknown(RECOVERY, _why_missing(result))
-    if recovery.in_doubt:
-        return Tile(RECOVERY, recovery.in_words, "unknown", [result.doubt])
-    for_users = (RECOVER, AFTER_ROLLBACK) if result.users else ()
-    limit = limit_of(result, *for_users, _of_users(result, "recovers"))
-    hit = {(fault.service, node) for fault in result.faults for node in fault.nodes}
-    nodes = [node for node in result.nodes if node.broken and (node.service, node.node) in hit and node.node]
-    slowest = max(nodes, key=severity, default=None)
-    bound = limit_in_words(limit)
-    if limit and limit.name == AFTER_ROLLBACK:  # it applies to another figure than the large one
-        took = text.seconds(recovery.time_to_recover_from_healed)
-        bound = f"after the rollback: {took}, {bound}" if recovery.broken else ""
-    whose = "for users" if result.users and not (recovery.broken or result.slower_for) else ""
-    if result.impact_basis == PROCESS_CHECKS:
-        whose = f"of {recovery.service or result.target}, not of users"
-    notes = [
-        result.slower_for and f"but requests were {result.slower_for}",
-        _line(whose, bound, last and f"last run: {text.uncapitalize(last)}"),
-        f"without {text.seconds(recovery.own_wait)} that chaosboard waited" if recovery.own_wait else "",
-        f"node {slowest.node} {recovery_note(slowest)}" if slowest else "",
-    ]
-    return Tile(RECOVERY, recovery.in_words, tone_of(limit, affected=recovery.broken), [*filter(None, notes)])
-
-
 def _failed(result: Result, users: Users) -> Tile:
-    own = (_of_users(result, name) for name in ("recovers", "availability", "availability during faults"))
+    own = (of_users(result, name) for name in ("recovers", "availability", "availability during faults"))
     return failed_requests(users, tone_of(limit_of(result, IMPACT, RECOVER, *own), affected=True))
 
 
 def _latency(result: Result, users: Users) -> Tile:
     limit = limit_of(result, P99)
     usual = "" if users.usual_p99 is None else f"usually {text.seconds(users.usual_p99)}"
-    notes = [_line(usual, limit_in_words(limit))]
+    notes = fitted(usual, limit_in_words(limit))
     if result.impact == "slower" and users.slowdown and (median := users.usual_p50):  # the headline's factor
         which = "the median" if users.slow_share >= 0.5 else "slow requests"
         notes.append(f"{which} rose from {text.seconds(median)} to {text.seconds(users.slowdown * median)}")
-    if why := too_few_succeeded(users):
-        return _unknown(LATENCY, why, *notes)
     if users.timeout and users.timed_out > ABOVE_P99 * users.requests:
-        value, is_slow = f"> {text.limit(users.timeout, 'duration')}", True
-    elif users.p99 is None:
-        return _unknown(LATENCY, "too few of the slowest requests succeeded", *notes)
-    else:
-        value = text.seconds(users.p99)
-        is_slow = users.usual_p99 is not None and users.p99 > slow_above(users.usual_p99)
-        notes.append("of those that succeeded" if users.failed and users.p99_wait else "")
+        value = f"> {text.limit(users.timeout, 'duration')}"
+        return Tile(LATENCY, value, tone_of(limit, affected=True), notes or ["requests timed out"])
+    if limit and users.p99_wait not in (None, users.p99):  # the figure that the limit was compared with
+        return Tile("Longest waits", limit.measured, tone_of(limit, affected=result.impact != UNAFFECTED), notes)
+    if (why := too_few_succeeded(users)) or users.p99 is None:
+        return not_measured(LATENCY, why or "too few slow requests succeeded", *notes)
+    if (users.failed and users.p99_wait) or not notes:
+        notes = fitted("of successful requests", *notes)
+    is_slow = users.usual_p99 is not None and users.p99 > slow_above(users.usual_p99)
     is_affected = (is_slow and result.impact != UNAFFECTED) or users.slowdown is not None
-    return Tile(LATENCY, value, tone_of(limit, affected=is_affected), [*filter(None, notes)])
+    return Tile(LATENCY, text.seconds(users.p99), tone_of(limit, affected=is_affected), notes)
 
 
 def _lost(result: Result) -> Tile:
@@ -191,35 +132,31 @@ def _lost(result: Result) -> Tile:
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)
     stale = ["no stale reads"] if has_no_stale_read(result) and not result.is_about_cluster else []
     if lost is not None and not (writes and (writes.lost or not lost)):
-        notes = [
-            f"of {total:,} acknowledged",
-            *(
-                [f"{operations.checked:,} checked, the others were overwritten"]
-                if operations and operations.overwritten
-                else []
-            ),
-            *stale,
-            *(map(text.uncapitalize, writes.clauses) if writes else ()),
-        ]
+        notes = [f"of {total:,} acknowledged", *stale, *map(text.uncapitalize, writes.clauses if writes else ())]
+        if operations and operations.overwritten:
+            notes[:1] = [f"{notes[0]}, {operations.checked:,} checked", "the others were overwritten"]
         return Tile(LOST, f"{lost:,}", _data_tone(result, is_wrong=lost > 0), notes)
     if writes:
         tile = _lost_of_journey(result, writes)
         of_workload = [] if lost is None else [f"test data: {lost:,} of {total:,} lost"]
         return tile._replace(notes=[*tile.notes, *of_workload, *stale])
     if result.ending != "finished":
-        return _unknown(LOST, _why_missing(result))
-    return _unknown(LOST, "see the Data tab" if operations else "")
+        return not_measured(LOST, why_missing(result))
+    return not_measured(LOST, "see the Data tab" if operations else "")
 
 
 def _lost_of_journey(result: Result, writes: _journey_words.Writes) -> Tile:
-    fates = _journey_words.Fate
+    fates, total = _journey_words.Fate, f"of {text.count(writes.total, writes.noun)}"
     clauses = [text.uncapitalize(clause) for clause in writes.clauses]
     if writes.lost is None:
         is_wrong = writes.fate in (fates.STALLED, fates.OVERDUE)
-        return Tile(LOST, "Can't tell", _data_tone(result, is_wrong=True) if is_wrong else "unknown", clauses)
+        tone = _data_tone(result, is_wrong=True) if is_wrong else "unknown"
+        if writes.missing and (is_wrong or writes.fate is fates.QUEUED):
+            return Tile(LOST, f"≤ {writes.missing:,}", tone, [f"{total}, may still be queued", *clauses])
+        return Tile(LOST, "Not counted", tone, ["see the Data tab", *clauses])
     news = clauses[1:] if writes.fate in (fates.LOST, fates.INTACT) else clauses
     tone = _data_tone(result, is_wrong=writes.lost > 0)
-    return Tile(LOST, f"{writes.lost:,}", tone, [f"of {text.count(writes.total, writes.noun)}", *news])
+    return Tile(LOST, f"{writes.lost:,}", tone, [total, *news])
 
 
 def _data_tone(result: Result, *, is_wrong: bool) -> str:

@@ -51,14 +51,11 @@ def sentences(run: Recording, result: Result) -> list[str]:
     if not (users := result.users):
         return []
     if not result.impact:
-        return [f"Can't tell what users met: {result.doubt}"] if result.doubt else []
+        return [f"The impact on users is uncertain: {result.doubt}"] if result.doubt else []
     what, clause = what_users_met(result, users), when(run, users.faults)
     if result.impact == UNAFFECTED and _has_unchecked_jobs(run):
         return [f"No request failed{part}, but its jobs were not checked" for part in (f" {clause}", "")]
-    details = [f"{what} {clause}", what]
-    if result.impact_basis == TIMEOUTS and users.timed_out >= MIN_REQUESTS and not users.recovery.in_doubt:
-        details.insert(0, f"{what} over a span of {text.seconds(users.failures_lasted)} {clause}")
-    return details
+    return [f"{what} {clause}", what]
 
 
 def what_users_met(result: Result, users: Users) -> str:
@@ -73,16 +70,16 @@ def what_users_met(result: Result, users: Users) -> str:
         return f"{who} took {'twice' if times == 2 else f'{times:,} times'} as long"
     if result.impact_basis == HEALTH_CHECKS:
         return _failed_checks(result, users)
+    timeouts = f"{users.timed_out:,} of {text.count(users.requests, 'request')} timed out"
     if result.impact_basis == TIMEOUTS:
-        few = f"{users.timed_out} of {text.count(users.requests, 'request')}"
-        return f"{few if users.timed_out < MIN_REQUESTS else 'Users'} {waited(users)}"
+        return timeouts
     if result.impact_basis == MOSTLY_TIMEOUTS:
-        return f"Users {waited(users)}, and {text.count(users.errors, 'request')} failed"
+        return f"{timeouts} and {users.errors:,} failed"
     if users.errors < MIN_REQUESTS:
         errors = f"{users.errors} of {text.count(users.requests, 'request')} failed"
     else:
         errors = f"Users got errors{_lasting(users, users.errors_lasted)}"
-    unanswered = f"{text.count(users.timed_out, 'request')} {waited(users)}"
+    unanswered = f"{text.count(users.timed_out, 'request')} timed out"
     return f"{errors}, and {unanswered}" if users.timed_out else errors
 
 

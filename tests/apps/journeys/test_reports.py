@@ -48,7 +48,7 @@ def test_a_stored_journey_is_judged_shown_and_hidden_from_other_teams(
     assert re.match(rf"{len(twice)} baskets? \w+ billed twice", run.headline), run.headline
     paths = [
         f"/runs/{run.pk}/report/",
-        *(f"/api/v1/runs/{run.pk}/report/{form}" for form in FORMATS if form != "pdf"),
+        *(f"/api/v1/runs/{run.pk}/report/{form}" for form in FORMATS if not form.startswith("pdf")),
     ]
     for path in paths:
         text = admin_client.get(path).getvalue().decode()

@@ -55,7 +55,8 @@ def test_page_export_and_terminal_give_the_same_fix_and_no_other(
 
 def test_a_shared_link_has_the_finding_without_code_and_library(client: Client) -> None:
     page = client.get(services.share(stored("cut"), 1, "ada").get_absolute_url()).text
-    assert "Hanging calls from shop to redis Next step Set connect and read timeouts" in next_step(page)
+    assert "Hanging calls from shop to redis." in next_step(page)
+    assert "Fix: Set connect and read timeouts" in next_step(page)
     assert "shop.py" not in page
     assert "redis-py" not in page
 

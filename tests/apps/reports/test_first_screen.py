@@ -71,15 +71,17 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
     for address in (f"/runs/{run.pk}/", f"/runs/{run.pk}/report/html", shared):
         page = admin_client.get(address).text
         assert [part(page, f'data-figure="{key}"') for key in ("recovery", "failed", "latency", "lost")] == [
-            "Recovery time 6.00 s limit 5 s · last run: no outage "
-            "without 2.00 s that chaosboard waited node n1 recovered in 14.0 s",
-            "Failed requests during the fault 98.0% 49 of 50 health checks",
-            "Latency, p99 during the fault Not measured only 1 request succeeded usually 94.0 ms",
+            "Recovery time 6.00 s plus 2.00 s waiting for a restart · limit 5 s",
+            "Failed requests during and after the fault 98.0% 49 of 50 health checks",
+            "Latency, p99 during and after the fault Not measured only 1 request succeeded",
             "Lost writes Not measured needs a Check data experiment",
         ]
-        assert part(page, 'id="next-step"', "section").startswith(
-            "Why it failed Recovery took 6.00 s (limit 5 s). "
-            "Cause n1 killed → shop → nginx → users got errors First error: status 502 (GET /) "
+        assert "in orders. First error: status 502 Fix: " in part(page, 'id="next-step"', "section")
+        analysis = part(page, 'id="explanation"', "section")
+        assert "last run: no outage · node n1 down 16.0 s" in analysis
+        assert analysis.startswith(
+            "Analysis Why it failed Recovery took 6.00 s (limit 5 s). "
+            "Sequence n1 killed → shop → nginx → users got errors First error: status 502 (GET /) "
             "Finding High Recovery too slow in orders "
         )
         assert page.index('id="details"') < page.index("2.00 s later than planned")
@@ -89,8 +91,8 @@ def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_clie
 def test_the_timeline_has_a_strip_for_each_service_and_real_times() -> None:
     timeline = contents.context(stored(FAILED))["timeline"]
     assert [(strip.name, strip.note) for strip in timeline.strips] == [
-        *((name, "recovered in 6.00 s") for name in ("Users", "nginx", "shop", "orders")),
-        ("n1", "recovered in 14.0 s"),
+        *((name, "down 8.00 s") for name in ("Users", "nginx", "shop", "orders")),
+        ("n1", "down 16.0 s"),
         ("n2", "checks stayed up"),
         ("mail", "checks stayed up"),
     ]
@@ -171,7 +173,7 @@ def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
     ],
 )
 def test_each_outcome_is_explained(changes: dict[str, object], said: str) -> None:
-    assert said in part(exports.as_html(stored(replace(FAILED, **changes))), 'id="next-step"', "section")
+    assert said in part(exports.as_html(stored(replace(FAILED, **changes))), 'id="explanation"', "section")
 
 
 def test_a_service_keeps_its_color_whatever_its_place_in_a_run() -> None:

@@ -47,7 +47,7 @@ RUNS = {
     ),
     "slower": Expected("held", "slower", "No outage", "0%", "0 of 41", "1.63 s", label="Slower for users"),
     "errors": Expected("held", "errors", "3.24 s", "39.0%", "16 of 41", "> 1 s", label="Users waited"),
-    "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "Not measured", label="Users waited"),
+    "down": Expected("held", "down", "13.4 s", "93.9%", "124 of 132", "> 1 s", label="Users waited"),
     "lost": Expected(
         "violated", "down", "4.18 s", "97.6%", "41 of 42", "Not measured", "54", "Down for users"
     ),
@@ -132,7 +132,8 @@ def test_pages_api_and_terminal_agree(
             "down": "users waited",
         }.get(name, expected.impact)
         assert f"Impact on users: {impact} Recovery time: {expected.recovery} " in words(printed)
-        assert f" requests: {expected.failed} ({expected.requests} " in words(printed)
+        name_of_tile = "Timeouts" if impact == "users waited" else "Failed requests"
+        assert f"{name_of_tile}: {expected.failed} ({expected.requests} " in words(printed)
         assert (f"Latency, p99: {expected.latency} " in words(printed)) is (
             expected.latency != "Not measured"
         )

@@ -8,6 +8,7 @@ from engine.assessment import course, formats
 from engine.assessment.plan_parts import CHECK, Try
 from engine.assessment.reporting import report
 from engine.judge._traffic import host_bans
+from engine.judge.headline import reasons
 from engine.judge.journey_result import WrongMark
 from engine.judge.result import LeaderChange
 from engine.verdict import Judgement, Verdict
@@ -22,6 +23,7 @@ from tests.engine.assessment.test_course import (
     failing,
     small_plan,
 )
+from tests.engine.assessment.test_evidence import in_psycopg, row
 from tests.engine.assessment.test_reading import BROWSE, HANG, ORDER, STORM, gaps, keys
 from tests.support.records.assessed import BOTH, Taken, assessed, shop_plan, step, tried, with_effects
 
@@ -90,7 +92,8 @@ def test_what_also_happens_without_a_fault_names_no_call(kind, during, blamed):
 @pytest.mark.parametrize(
     ("store", "times", "key"),
     [
-        pytest.param("db", [2.5, 2.7, 2.9], "lost-writes:db", id="the latest writes"),
+        pytest.param("cache", [2.5, 2.7, 2.9], "lost-writes:cache", id="the latest writes"),
+        pytest.param("db", [2.5, 2.7, 2.9], "lost-effect:api", id="never seen in a durable store"),
         pytest.param("db", [2.9], "lost-effect:worker", id="a job on its way to the worker"),
         pytest.param("db", [1.9, 2.1], "lost-effect:worker", id="the store kept later jobs"),
         pytest.param("db", [3 + i / 5 for i in range(25)], "lost-effect:api", id="a swallowed error"),
@@ -104,6 +107,48 @@ def test_what_also_happens_without_a_fault_names_no_call(kind, during, blamed):
 )
 def test_a_single_store_is_blamed_only_for_what_it_forgot(store, times, key):
     assert keys(report(PLAN, [marked(run(store, Taken()), "lost", dict.fromkeys(times, "f0"))])) == [key]
+
+
+def lost_in_db(errors, plan=PLAN, **effect):
+    """The finding for the last three orders before db was killed. The worker has logged so many `errors`."""
+    logs = [row(in_psycopg(41), service="worker", count=errors, pattern="")] if errors else []
+    killed = run("db", Taken(), measurements={"logs": logs})
+    killed = marked(killed, "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"), store="db", **effect)
+    (finding,) = report(plan, [killed]).findings
+    return finding
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_worker_whose_errors_match_the_loss_is_blamed_and_quoted(nodes):
+    plan = replace(PLAN, services=tuple(replace(each, nodes=nodes) for each in PLAN.services))
+    finding = lost_in_db(3, plan, vanished=0, usual_delay=0.2)
+    assert (finding.key, finding.location) == ("lost-effect:worker", "shop/prices.py:41")
+    assert finding.cause.startswith("worker logged “psycopg.OperationalError: connection refused” 3 times")
+    assert finding.fix.startswith("Make worker retry a job when its call to db fails")
+    assert "pub/sub" not in finding.fix.lower()
+
+
+@pytest.mark.parametrize("errors", [0, 1])
+def test_without_matching_errors_the_loss_lies_between_the_request_and_the_store(errors):
+    finding = lost_in_db(errors, vanished=0)
+    assert "never seen in db" in finding.text
+    assert "Search the logs of api and worker" in finding.fix
+
+
+def test_a_store_is_blamed_for_writes_that_were_read_there_whatever_the_worker_logs():
+    assert lost_in_db(3, vanished=2).key == "lost-writes:db"
+
+
+def test_a_cluster_is_not_blamed_for_writes_that_began_while_it_had_no_leader():
+    killed = marked(run("queue", Taken()), "lost", dict.fromkeys([3.2, 4.0, 5.0], "f0"))
+    assert keys(report(PLAN, [killed])) == ["lost-effect:api"]
+
+
+def test_the_same_loss_in_several_tables_is_one_reason():
+    lost = {"stored": 5, "charged": 5, "mailed": 7}
+    missed = tuple(Judgement(f"order: effect {name}", Verdict.VIOLATED, name) for name in lost)
+    killed = run("db", Taken(lost=lost), verdict=Verdict.VIOLATED, expectations=missed)
+    assert reasons(killed.result) == ["stored", "mailed"]
 
 
 def test_a_store_that_the_journey_needs_is_blamed_also_after_a_slow_kill():

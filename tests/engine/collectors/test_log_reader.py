@@ -38,11 +38,35 @@ def test_a_traceback_stays_whole_behind_any_prefix(name: str) -> None:
         "web-1  | ",
         "Mar  1 10:00:00 host web[7]: ",
         "[10:00: INFO/W-1] ",
+        "000-017 - ERROR   - ",
+        "10:00:00,123 ERROR [stderr] (default task-1) ",
+        "2026-03-01 10:00:00.123 77 ERROR nova.compute ",
+        "2026-03-01 10:00:00.123 | ERROR    | jobs:run:7 - ",
+        "E, [2026-03-01T10:00:00.1 #7] ERROR -- : ",
+        "App 712 output: ",
+        "ERROR:root:",
     ):
         lines = f"listening\n{trace}\nlistening\n{trace}\nlistening".split("\n")
         found = messages("".join(f"{prefix}{line} \r\n" for line in lines))
-        assert [m.text.removeprefix(prefix) for m in found] == [*["listening", trace] * 2, "listening"]
-        assert found[1].is_trace
+        texts = [message.text.removeprefix(prefix) for message in found]
+        if level_of(f"{prefix}listening") == "error":  # an error right above a traceback is its heading
+            assert [text.removeprefix("listening\n") for text in texts if text != "listening"] == [trace] * 2
+        else:
+            assert texts == [*["listening", trace] * 2, "listening"]
+        assert [message.is_trace for message in found] == [text != "listening" for text in texts]
+
+
+@pytest.mark.parametrize("name", ["python-chained", "java", "node-module", "go"])
+def test_the_prefixed_tracebacks_of_two_threads_are_told_apart(name: str) -> None:
+    lines = [line.rstrip() for line in TRACES[name].split("\n")]
+    log = "".join(
+        f"10:00:{second:02} job-1 - ERROR - {line}\n"
+        f"10:00:{second:02} main - INFO - polling\n"
+        f"10:00:{second:02} job-2 - ERROR - {line}\n"
+        for second, line in enumerate(lines)
+    )
+    traces = [_frames.read(message.text) for message in messages(log, 4096) if message.is_trace]
+    assert traces == [_frames.read(TRACES[name])] * 2
 
 
 def test_a_traceback_keeps_its_message_but_not_the_lines_of_other_threads() -> None:

@@ -14,6 +14,7 @@ import pytest
 from engine import credentials, state
 from engine.collectors import logs
 from engine.collectors._log_patterns import MAX_LINE, MAX_PATTERNS
+from engine.drivers._logs import outputs
 from engine.errors import BadInput
 from engine.run.node_watch import NodeWatch
 from engine.target import Node, Target
@@ -167,6 +168,13 @@ def test_a_file_of_two_services_is_blamed_on_neither(start: Start, log: Path, is
         assert [f"also writes to {log}" in row["missing"] for row in collected.rows()] == [True] * (
             1 + is_watched
         )
+
+
+def test_a_child_that_a_server_has_just_started_may_share_its_log(start: Start) -> None:
+    server = start()
+    server.do("import subprocess; child = subprocess.Popen(['cat'], stdin=subprocess.PIPE)")
+    (child,) = psutil.Process(server.pid).children()
+    assert outputs.strangers([(child.pid, f"/proc/{child.pid}/fd/2")], [server.pid]) == {}
 
 
 @pytest.mark.systems

@@ -31,6 +31,8 @@ FILES = {
     "venv/pyvenv.cfg": f"home = {Path(sys.executable).resolve().parent}",
     f"{SITE}/store/__main__.py": "print(flush=True); input()",
     f"{SITE}/store/prices.py": "",
+    f"{SITE}/billing/views.py": "",
+    f"{SITE}/unheard/client.py": "",
     "web/package.json": "{}",
     "web/bin/www.js": "console.log(); process.stdin.resume()",
     "web/bin/titled.js": "process.title = 'kiosk'; console.log(); process.stdin.resume()",
@@ -147,3 +149,16 @@ def test_a_go_program_owns_the_folder_of_its_build(start: Start, log: Path) -> N
         (True, True),
         (False, False),
     )
+
+
+@pytest.mark.parametrize(
+    ("file", "text"),
+    [("top_level.txt", "billing\nstore\n"), ("RECORD", "billing/views.py,,\nstore/__main__.py,,\n")],
+)
+def test_all_packages_of_the_installed_application_are_its_own(start, log, file, text):
+    info = log.parent / SITE / "corner_shop-1.0.dist-info"
+    info.mkdir()
+    (info / file).write_text(text)
+    pid = start("@/venv/bin/python -m store", "home")
+    assert logged(pid, log, f"{SITE}/billing/views.py") == (True, True)
+    assert logged(pid, log, f"{SITE}/unheard/client.py") == (False, False)

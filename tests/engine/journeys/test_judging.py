@@ -221,7 +221,7 @@ def test_a_fault_between_two_passes_is_inconclusive(tmp_path: Path) -> None:
     result = judged(tmp_path, lambda at: GOOD if at % 10 == 2 else unmeasured, journey={"rate": "0.1/s"})
     assert (result.verdict, result.headline) == (
         "unknown",
-        "order: not tested: no pass during pause; raise the rate",
+        "order: not tested: no request during pause. Raise the rate",
     )
 
 

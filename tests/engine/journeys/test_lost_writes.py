@@ -102,7 +102,7 @@ def test_a_delay_needs_readings_that_are_close_together(
         ("vote 2", "stored", "1 of 125 votes was lost"),
         ("Orders", "stored in db", "1 of 125 orders was lost"),
         ("place an order", "mailed", "1 of 125 orders was never mailed"),
-        ("POST /comments", "ledger", "1 of 125 comments was not in ledger"),
+        ("POST /comments", "ledger", "1 of 125 comments was lost"),
         ("buy", "tickets", "1 of 125 tickets was lost"),
         ("main flow", "stored", "1 of 125 writes was lost"),
         ("address", "stored", "1 of 125 writes was lost"),

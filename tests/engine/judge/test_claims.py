@@ -40,27 +40,27 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
         (
             between(5, 10, TIMEOUT),
             (
-                "Users waited more than 5 s over a span of 5.01 s while shop was paused",
+                "50 of 101 requests timed out while shop was paused",
                 "Users waited",
-                "Unanswered requests: 49.5% (50 of 101 requests waited more than 5 s; none got an error)",
+                "Timeouts: 49.5% (50 of 101 requests waited more than 5 s; none got an error)",
                 "users waited more than 5 s",
             ),
         ),
         (
             lambda at: ERROR if 5 <= at < 9 else TIMEOUT if 9 <= at < 10 else GOOD,
             (
-                "Users got errors for 4.00 s, and 10 requests waited more than 5 s while shop was paused",
+                "Users got errors for 4.00 s, and 10 requests timed out while shop was paused",
                 "Down for users",
-                "Failed requests: 39.6% (40 of 101 requests; 10 more waited more than 5 s)",
+                "Failed requests: 39.6% (40 of 101 requests, and 10 timed out)",
                 "users got errors or waited more than 5 s",
             ),
         ),
         (
             lambda at: ERROR if at == 5 else TIMEOUT if 5 < at < 10 else GOOD,
             (
-                "Users waited more than 5 s, and 1 request failed while shop was paused",
+                "49 of 101 requests timed out and 1 failed while shop was paused",
                 "Waits and errors",
-                "Failed requests: 1.0% (1 of 101 requests; 49 more waited more than 5 s)",
+                "Failed requests: 1.0% (1 of 101 requests, and 49 timed out)",
                 "users got errors or waited more than 5 s",
             ),
         ),
@@ -98,7 +98,7 @@ def test_timeouts_give_no_percentile_but_fail_a_limit_below_them(tmp_path: Path)
     assert reasons(some) == ["Requests took more than 5 s (p99 limit 2 s)"]
     assert (some.users.p99, tiles(some)["latency"].value) == (0.01, "> 5 s")
     assert (all_of_them.verdict, all_of_them.users.p99) == ("violated", None)
-    assert str(tiles(all_of_them)["latency"]).startswith("Latency, p99: Not measured (only 1 request")
+    assert tiles(all_of_them)["latency"].value == all_of_them.expectations[0].measured == "> 5 s"
     assert waiting("6s", 6).verdict == "unknown"
 
 
@@ -180,6 +180,21 @@ def test_the_result_says_who_ended_the_outage(
     assert not expected[2] or key_figures(result)[-1] == expected[2]
 
 
+@pytest.mark.parametrize(
+    ("fault", "outage", "line"),
+    [
+        ({"fault": "pause"}, (5, 20), "as long as the fault lasted"),
+        ({"fault": "pause"}, (12, 20), "limit 18 s"),
+        ({"fault": "pause"}, (5, 23), "ended 3.00 s after the fault"),
+        ({"restarted_at": 21}, (5, 22), "until db was back"),
+        ({"own_wait": 1}, (5, 22), "plus 1.00 s waiting for a restart"),
+    ],
+)
+def test_one_line_explains_the_recovery_time(tmp_path, fault, outage, line):
+    result = checks.judged(tmp_path, checks.between(*outage), fault=fault, healed=21)
+    assert tiles(result)["recovery"].notes[0].startswith(line)
+
+
 def test_errors_last_through_the_wait_for_a_supervisor_and_the_recovery_time_does_not(tmp_path: Path) -> None:
     result = checks.judged(tmp_path, checks.between(5, 31), fault={"own_wait": 10}, healed=30)
     assert (round(result.users.errors_lasted), result.user_recovery.in_words) == (26, "16.0 s")
@@ -208,7 +223,7 @@ def test_live_tiles_tell_waits_from_errors_and_expect_the_writes_of_a_journey() 
     intervals = [{"t": t, "width": 1.0, "probes": {"order": own}} for t in (0.0, 1.0, 2.0)]
     shown = live_tiles({"probes": [{"name": "order", "kind": "journey"}]}, [fault], intervals)
     assert (
-        str(shown["failed"]) == "Unanswered requests: 100% (8 of 8 requests got no answer; none got an error)"
+        str(shown["failed"]) == "Timeouts: 100% (8 of 8 requests got no answer; none got an error)"
     )
     assert (shown["latency"].value, shown["lost"].notes) == ("–", ["known when the run ends"])
     assert live_tiles({"probes": [{"name": "order", "kind": "http"}]}, [], [])["lost"].notes == [

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from engine.judge._users import tiles
 from engine.judge.journey_result import UNTESTED
 from engine.samples import OVERLOADS_FILE, Status
 from tests.engine.journeys import test_judging as journeys
@@ -47,7 +48,7 @@ def test_a_gap_leaves_the_recovery_open(tmp_path, last):
     lost = "18.0" if last else "19.0"
     assert result.headline == f"Can't tell: no checks for {lost} s, since this host was overloaded"
     assert (result.verdict, result.evidence[3].verdict) == ("unknown", "unknown")
-    assert (result.recovery.in_words, result.nodes[0].in_words) == ("Can't tell", "Can't tell")
+    assert (result.recovery.in_words, result.nodes[0].in_words) == ("≥ 16.1 s", "≥ 16.1 s")
 
 
 @pytest.mark.parametrize("check", [DOWN, HANGS])
@@ -60,7 +61,8 @@ def test_a_service_that_fails_around_a_gap_has_not_recovered(tmp_path, check, ga
 def test_a_limit_that_was_missed_before_the_gap_stays_missed(tmp_path):
     result = judged(stalled(tmp_path, (27, END)), timeline((5, DOWN), (27, None)))
     (recovers,) = (row for row in result.expectations if row.name == "recovers")
-    assert (result.verdict, recovers.headline) == ("violated", "Recovery took 22.1 s (limit 18 s) at best")
+    assert (result.verdict, recovers.headline) == ("violated", "Recovery took at least 22.1 s (limit 18 s)")
+    assert tiles(result)["recovery"][1:3] == ("≥ 22.1 s", "bad")
     assert "ot recovered" not in result.headline
 
 

@@ -132,7 +132,7 @@ def test_a_retry_storm_is_counted_exactly(record: Any) -> None:
     assert [(own.journey, own.calls, own.usual) for own in figures.journeys] == [("order", 16, 1)]
     assert (judgement.verdict, judgement.headline) == (
         "violated",
-        "16 calls to db for each pass, without backoff (limit 4)",
+        "16 calls to db per journey, without backoff (limit 4)",
     )
 
 

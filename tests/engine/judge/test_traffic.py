@@ -26,7 +26,7 @@ def test_removed_and_resumed_are_two_times() -> None:
     (row,) = rows(n1="..xxxx....", n2="..........")
     assert row == Traffic(of="n1", stopped=True, resumed_at=0.601, after=0.121, uncertainty=0.101)
     assert in_words(replace(FAULT, traffic=(row,))) == [
-        "rolled back at 0.48 s; traffic to n1 resumed 121 ms later ± 101 ms"
+        "rolled back at 0.48 s; traffic to n1 resumed 121 ms later"
     ]
 
 
@@ -57,7 +57,7 @@ def test_what_went_again_before_the_read_back_is_not_later_than_it() -> None:
     (row,) = rows(replace(FAULT, healing_at=0.35, healed_at=0.55), n1="..xx.....")
     assert (row.resumed_at, row.after) == (0.401, 0.0)
     assert in_words(replace(FAULT, traffic=(row,))) == [
-        "traffic to n1 resumed at 0.40 s ± 51.0 ms, before the rollback was verified at 0.48 s"
+        "traffic to n1 resumed at 0.40 s, before the rollback was verified at 0.48 s"
     ]
 
 

@@ -118,7 +118,7 @@ def test_users_who_never_recover_come_first(tmp_path: Path) -> None:
 def test_a_relapse_gives_the_figure_that_its_limit_is_judged_by(tmp_path: Path) -> None:
     result = judged(tmp_path, lambda at: ERROR if 5 <= at < 6 or 9 <= at < 13 else GOOD)
     limit = next(row for row in result.expectations if row.name == "order: recovers")
-    assert (result.user_recovery.in_words, limit.measured) == ("4.01 s", "4.01 s ± 100 ms")
+    assert (result.user_recovery.in_words, limit.measured) == ("4.01 s", "4.01 s")
     assert result.user_recovery.recovered_at == 13.01
 
 

@@ -168,7 +168,7 @@ def test_an_expectation_that_fails_is_violated(ordinary: Ordinary, folder: Path)
     state.write(file, state.read(file) | {"expect": {"recover_within": "100ms"}})
     result = judge.judge(file.parent)
     assert (result.verdict, result.expectations[0].verdict) == ("violated", "violated")
-    assert re.fullmatch(r"Recovery took .+ \(limit 100 ms\)( at best)?", result.headline)
+    assert re.fullmatch(r"Recovery took .+ \(limit 100 ms\)", result.headline)
 
 
 def test_a_run_is_measured_told_and_judged(ordinary: Ordinary) -> None:

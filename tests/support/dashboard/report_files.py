@@ -114,7 +114,7 @@ def texts_of_html(file: Path) -> dict[str, str]:
 def texts_of_pdf(file: Path, figures: dict[str, tuple[str, str]]) -> dict[str, str]:
     """Those of `figures` whose row is found in the PDF, whatever breaks its lines."""
     read = _squeezed(_read(file))
-    return {key: text for key, (name, text) in figures.items() if _squeezed(f"{name}{key}{text}") in read}
+    return {key: text for key, (name, text) in figures.items() if _squeezed(f"{name}{text}") in read}
 
 
 def letters_alone(file: Path) -> list[str]:
@@ -138,7 +138,7 @@ def _squeezed(text: str) -> str:
 
 
 def differences(result: dict[str, Any], folder: Path) -> Iterator[str]:
-    """What the files run.json, .csv, .junit, .html and .pdf in `folder` say otherwise than the database."""
+    """What the files run.json, .csv, .junit, .html and .pdf-full in `folder` say otherwise than the database."""
     wanted = stored(result)
     found = of_json(folder / "run.json")
     yield from (f"json {k}: {found.get(k)!r}, not {v!r}" for k, v in wanted.items() if found.get(k) != v)
@@ -148,7 +148,7 @@ def differences(result: dict[str, Any], folder: Path) -> Iterator[str]:
             f"{name} {k}: {others[k]!r}, not {v!r}" for k, v in wanted.items() if not _same(others[k], v)
         )
     texts = texts_of_json(folder / "run.json")
-    shown, printed = texts_of_html(folder / "run.html"), texts_of_pdf(folder / "run.pdf", texts)
+    shown, printed = texts_of_html(folder / "run.html"), texts_of_pdf(folder / "run.pdf-full", texts)
     for key, (_, text) in texts.items():
         if shown.get(key) != text:
             yield f"html {key}: {shown.get(key)!r}, not {text!r}"

@@ -13,7 +13,7 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("run", type=int, help="number of the run")
-        parser.add_argument("--format", choices=[*FORMATS], default="json", help="default: json")
+        parser.add_argument("--format", choices=[*FORMATS], default="json", help="pdf is a summary, and pdf-full has all evidence; default: json")
         parser.add_argument("-o", "--output", metavar="FILE", required=True, help="the file to write")
 
     def handle(self, *args: Any, **options: Any) -> None:
@@ -21,7 +21,7 @@ class Command(BaseCommand):
         if run is None:
             raise CommandError(f"There is no run {options['run']}.", returncode=3)
         if not run.done:
-            raise CommandError(f"Run {run.pk} is not over: {run.state}, {run.phase}.", returncode=3)
+            raise CommandError(f"Run {run.pk} is still active. Export it after it ends.", returncode=3)
         try:
             Path(options["output"]).write_bytes(FORMATS[options["format"]].content(run))
         except EngineError as error:
