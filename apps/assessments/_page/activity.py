@@ -5,6 +5,7 @@ from django.db.models import Q
 from apps.runs.models import Run
 from engine.assessment import _wording
 from engine.events import StoredEvent
+from engine.target._labels import NodeLabels
 
 _BEGINS_ACTIVITY = (
     Q(kind="phase") | Q(kind="fact", data__name="calls") | (Q(kind="fault") & ~Q(data__state="planned"))
@@ -21,7 +22,13 @@ def activity(run: Run) -> str:
     event = latest_event(run)
     if not event:
         return ""
-    return _wording.activity(event["kind"], event["data"], _active(run) if event["kind"] == "fault" else ())
+    if event["kind"] != "fault":
+        return _wording.activity(event["kind"], event["data"])
+    return labels(run).in_text(_wording.activity("fault", event["data"], _active(run)))
+
+
+def labels(run: Run) -> NodeLabels:
+    return NodeLabels([run.target.to_engine()])
 
 
 def _active(run: Run) -> list[str]:

@@ -210,5 +210,5 @@ class _Progress:
 
     def _follow_run(self) -> None:
         run = services.current_run(self._assessment)
-        if event := run and _page.activity.latest_event(run):
-            self._live.follow(event["kind"], event["data"])
+        if run and (event := _page.activity.latest_event(run)):
+            self._live.follow(event["kind"], _page.activity.labels(run).in_data(event["data"]))

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from engine.events import Event
+from engine.json_object import Json
 from engine.target import Target
 
 _ADDRESS = re.compile(r"(?:\[[^\s\]]+\]|[\w.-]+):\d+")
@@ -23,15 +24,15 @@ class NodeLabels:
         return _ADDRESS.sub(lambda found: self._labels.get(found[0], found[0]), text)
 
     def in_events(self, events: Iterable[Event]) -> list[Event]:
-        """Returns copies for display. Quoted errors keep their addresses, since these help to find a cause."""
-        return [replace(event, data=event.data | self._labeled(event)) for event in events]
+        return [replace(event, data=self.in_data(event.data)) for event in events]
 
-    def _labeled(self, event: Event) -> dict[str, str]:
-        data = event.data
-        labeled = {
-            key: self.in_text(data[key]) for key in ("line", "node", "sees") if isinstance(data.get(key), str)
-        }
-        if isinstance(text := data.get("text"), str):
-            subject, colon, details = text.partition(": ")
-            labeled["text"] = self.in_text(subject) + colon + details
-        return labeled
+    def in_data(self, data: Json) -> Json:
+        """Copies an event's data for display. Quoted errors keep their addresses, which help to find a cause."""
+        shown = dict(data)
+        for key in ("line", "node", "sees"):
+            if isinstance(data.get(key), str):
+                shown[key] = self.in_text(data[key])
+        if isinstance(data.get("text"), str):
+            subject, colon, details = data["text"].partition(": ")
+            shown["text"] = self.in_text(subject) + colon + details
+        return shown
