@@ -16,7 +16,10 @@ OF_KILLED_WORKER = (
     "Acknowledge each job only when it is done, so that it stays in its queue if the worker dies. "
     "If the queue still has these jobs, shorten the time after which it delivers them again."
 )
-_OF_FAILED_JOB = "Make {worker} retry a job when its call to {dependency} fails, and remove the job from its queue only when it is done."
+_OF_FAILED_JOB = (
+    "Make {worker} retry a job when its call to {dependency} fails, "
+    "and remove the job from its queue only when it is done."
+)
 _OF_SUBSCRIBER = (
     " If it uses pub/sub, use a durable queue instead: a disconnected subscriber misses messages."
 )
@@ -35,7 +38,7 @@ class LostEffect(Rule):
 
     title = "Lost job"
     harm = 80
-    fix = "Return an error if a write fails. If the work follows the response, keep it in an outbox or a queue until it is done."
+    fix = "Return an error if a write fails. If the work follows the response, keep it in an outbox until it is done."
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
