@@ -24,6 +24,7 @@ from tests.support.records.assessed import (
     shop_plan,
     step,
     tried,
+    with_open_jobs,
 )
 
 EXIT = {"status": 1, "how": "exited with status 1", "back_at": 6.5}
@@ -81,7 +82,7 @@ def test_a_finding_closes_after_its_step_has_gained_a_question():
         shop_plan(), [tried(shop_plan(), "worker", {"worker": Taken(lost={"mailed": 2})}, "1")]
     ).findings
     plan = replace(PLAN, steps=(step("worker", "worker", ["node-killed", "deploy"]),))
-    assert reading.passed(old, plan, [tried(plan, "worker", {}, "2")])
+    assert reading.passed(old, plan, [with_open_jobs(tried(plan, "worker", {}, run)) for run in "234"])
 
 
 def test_guard_rails_against_restarts_leave_the_other_questions():
