@@ -41,7 +41,7 @@ def test_the_defects_are_named_and_the_matrix_agrees(name, defects):
 def test_a_subscriber_that_resumes_is_fixed_although_it_loses_messages_meanwhile():
     found = baseline.compared(recorded("subscriber-resumes"), recorded("subscriber-stops"))
     assert [finding.key for finding in found.fixed] == ["no-reconnect:web:redis"]
-    assert "Pub/sub" in found.defects[0].fix
+    assert "pub/sub" in found.defects[0].fix
 
 
 def test_the_death_of_a_worker_process_is_shown_as_no_timeout():
