@@ -105,9 +105,11 @@ class LogReader:
     def settled(self, before: int) -> Iterator[Message]:
         """Yields the complete messages, and those that have not grown since `before`."""
         lines, done = self._lines, 0
+        unfinished = set(self._unfinished.values())
         for match in _MESSAGE.finditer("".join([line.kind for line in lines])):
             start, end = match.span()
-            lookahead = INTERLEAVED if lines[end - 1] in self._unfinished.values() else LOOKAHEAD
+            may_go_on = match["trace"] and not unfinished.isdisjoint(lines[end - 1 : end + LOOKAHEAD])
+            lookahead = INTERLEAVED if may_go_on else LOOKAHEAD
             if end > len(lines) - lookahead and lines[end - 1].at >= before:
                 break
             done = end
