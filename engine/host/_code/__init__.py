@@ -2,4 +2,4 @@
 
 from engine.host._code.waits import Block, Preloads
 
-__all__ = ["distributions", "Block", "Preloads", "go_binary", "own_code", "py_spy", "sources", "waits"]
+__all__ = ["Block", "Preloads", "distributions", "go_binary", "own_code", "py_spy", "sources", "waits"]
