@@ -101,7 +101,9 @@ def strangers(holders: Sequence[tuple[int, str]], family: Sequence[int]) -> dict
     # A server may have started a child since `family` was listed, as PostgreSQL does for each connection.
     others = {pid: _program(pid) for pid in writers if family[0] not in processes.ancestors(pid)}
     programs = {_program(pid) for pid in family} if others else set()
-    return {pid: processes.short(pid) for pid, program in others.items() if program and program not in programs}
+    return {
+        pid: processes.short(pid) for pid, program in others.items() if program and program not in programs
+    }
 
 
 def _program(pid: int) -> tuple[str, ...]:
