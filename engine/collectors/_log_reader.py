@@ -108,7 +108,7 @@ class LogReader:
         unfinished = set(self._unfinished.values())
         for match in _MESSAGE.finditer("".join([line.kind for line in lines])):
             start, end = match.span()
-            may_go_on = match["trace"] and not unfinished.isdisjoint(lines[end - 1 : end + LOOKAHEAD])
+            may_go_on = match["trace"] and not unfinished.isdisjoint(lines[start : end + LOOKAHEAD])
             lookahead = INTERLEAVED if may_go_on else LOOKAHEAD
             if end > len(lines) - lookahead and lines[end - 1].at >= before:
                 break
