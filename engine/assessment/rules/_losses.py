@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from engine import kinds
 from engine.assessment import _logged, _quotes, paths, questions
+from engine.assessment._advice import Store
 from engine.assessment._stopped import final_exits, stopped_by
 from engine.assessment.observations import Observation
 from engine.assessment.outage_signs import is_back
@@ -135,8 +136,12 @@ def _was_acknowledged(observation: Observation, wrong: Wrong, workers: list[str]
 
 def _is_volatile(observation: Observation) -> bool:
     """Whether the end of a node can cost acknowledged writes. A sender decides whether a broker stores its message."""
-    kind = kinds.of(paths.service(observation.plan, observation.dependency).kind)
-    return _is_cluster(observation) or kind.is_broker or not kind.durable
+    service = paths.service(observation.plan, observation.dependency)
+    kind, store = kinds.of(service.kind), Store(observation.result, service.kind, service.name)
+    settings = (setting for each in kind.safeguards if "crash" in each.against for setting in each.settings)
+    are_safe = [setting.accepts(row.value) for setting in settings for row in store.values(setting.name)]
+    is_durable = all(are_safe) if are_safe else kind.durable
+    return _is_cluster(observation) or kind.is_broker or not is_durable
 
 
 def _is_cluster(observation: Observation) -> bool:

@@ -11,6 +11,7 @@ from engine.judge._traffic import host_bans
 from engine.judge.headline import reasons
 from engine.judge.journey_result import WrongMark
 from engine.judge.result import LeaderChange
+from engine.judge.setting_result import SettingValue
 from engine.verdict import Judgement, Verdict
 from tests.engine.assessment.test_course import (
     CACHE,
@@ -137,6 +138,13 @@ def test_without_matching_errors_the_loss_lies_between_the_request_and_the_store
 
 def test_a_store_is_blamed_for_writes_that_were_read_there_whatever_the_worker_logs():
     assert lost_in_db(3, vanished=2).key == "lost-writes:db"
+
+
+@pytest.mark.parametrize(("value", "key"), [("off", "lost-writes:db"), ("on", "lost-effect:api")])
+def test_a_store_may_have_forgotten_its_latest_writes_only_if_its_settings_allow_that(value, key):
+    setting = SettingValue(service="", name="synchronous_commit", value=value)
+    killed = marked(run("db", Taken(), settings=(setting,)), "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"))
+    assert keys(report(PLAN, [killed])) == [key]
 
 
 def test_a_cluster_is_not_blamed_for_writes_that_began_while_it_had_no_leader():
