@@ -28,7 +28,8 @@ _OF_SUBSCRIBER = (
 class LostEffect(Rule):
     """The user got a confirmation, but a caller or a worker has dropped the work, so its data is missing.
 
-    Jobs that are still queued are no finding, and neither are losses that also happen without a fault.
+    Jobs that are still queued don't count as lost. Losses that also happen without a fault are not reported as this
+    finding.
 
     Cause: A worker acknowledges a job before it has done it, or a caller ignores a failed write.
 
