@@ -46,7 +46,7 @@ class LostEffect(Rule):
     provoked_by = (
         Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS | Trait.INTERRUPTS_JOBS
     )
-    needs = "a journey with an effect"
+    needs = "a journey with a data check"
     about = About.LOSSES
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:

@@ -29,7 +29,7 @@ APPLICATIONS = ("http", "grpc", "worker", "tcp")  # kinds of service
 MAX_PROCESSES = 17  # of one node: a master and 16 workers
 MAX_FRAMES = 80
 SEARCH_INTERVAL = 5.0  # seconds between two searches for the preloads of a node that is down
-LOG_ERRORS = "Log the errors of its calls with their stack."
+LOG_ERRORS = "Make the service log a stack trace when a call fails."
 _NO_RIGHTS = "reading its process is not permitted. Run chaosboard as root, with CAP_SYS_PTRACE."
 _NO_ANSWER = "its process ended or did not answer. Run the test again."
 _OTHER_STORES = (
@@ -153,7 +153,7 @@ class Sampler:
         if not dump["processes"] and not dump["missing"]:
             reasons = (self._refusals[pid] for pid in pids if pid in self._refusals)
             dump["missing"] = next(
-                reasons, "chaosboard reads only those of Python, Java, Go, Node.js and Ruby."
+                reasons, "chaosboard reads only the stacks of Python, Java, Go, Node.js and Ruby."
             )
             dump["native"] = self._refusals.keys().isdisjoint(pids)
         return dump
@@ -243,7 +243,7 @@ def _threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: li
         return preloaded.ruby(pid, preloads)
     if program.startswith("php"):
         remedy = _SLOW_LOG if "fpm" in program else LOG_ERRORS
-        raise Refused("PHP shows its stack only to code inside the process.", remedy)
+        raise Refused("PHP's stack can only be inspected from inside the process.", remedy)
     if program.startswith(("python", "uwsgi")) or b"/libpython" in Path(f"/proc/{pid}/maps").read_bytes():
         return _python(pid, preloads)
     return go.threads(pid, node) if go_binary.is_go(pid) else []

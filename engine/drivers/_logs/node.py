@@ -28,7 +28,7 @@ SEARCH_INTERVAL = 2.0  # seconds between two searches for new processes and file
 SEARCH_LOAD = 0.005  # the share of a processor that the searches of one node may use
 MAX_PROCESSES = 32  # of one node, whose files are examined
 MAX_PROGRAMS = 6  # processes of one node, whose packages are read
-NAME_THEM = "Name log files of this host under `logs`."
+NAME_THEM = "List log files on this host under `logs`."
 
 
 class NodeLogs:
@@ -160,7 +160,9 @@ class NodeLogs:
         """The main process. One that faults may not target, such as chaosboard's database, is not read either."""
         node, driver = self.node, control(self.node)
         if isinstance(driver, RemoteDriver):
-            raise Refused(f"The {node.control} driver does not read logs.", "Read them on the node's host.")
+            raise Refused(
+                f"The {node.control} driver does not read logs.", "Read the logs on the node's host."
+            )
         if driver and driver.offers(Host):
             pid = main_pid(node)
             why = driver.why_not_inject(node)
