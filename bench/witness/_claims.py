@@ -79,6 +79,11 @@ def _waited(facts: Facts, time: str) -> str:
     return "" if facts.slow(_seconds(time) - TOLERANCE) else f"the longest wait was {facts.longest:.1f} s"
 
 
+@_claim(FACT, r"\d requests? timed out")
+def _timed_out(facts: Facts) -> str:
+    return _waited(facts, f"{PATIENCE} s")
+
+
 @_claim(FACT, r"equests took (?:twice|[\d,]+ times) as long|Slower for users")
 def _slower(facts: Facts) -> str:
     return "" if len(facts.slow(1.5 * facts.usual)) > 2 else "no slow requests"

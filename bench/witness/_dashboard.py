@@ -41,7 +41,7 @@ class Dashboard:
 
     def add(self, application: Application) -> None:
         for service in application.services:
-            self._board.api("POST", "services", service)
+            self._board.api("POST", "services", {**service, "force": True})
         if not application.services:
             self._discover(application)
         database = next(service for service in self._services() if service["kind"] == "postgres")
