@@ -21,6 +21,12 @@ def add_passes(source: Source, passes: Iterable[trials.Trial]) -> bool:
     return proof(source).is_fixed
 
 
+def add_failure(source: Source, run: str, *, has_burst: bool) -> None:
+    """For a run that showed the same loss under another key. Earlier passes no longer count."""
+    _set(source, [*proof(source).trials, trials.Trial(run, is_shown=True, has_burst=has_burst)])
+    source.save(update_fields=["trials"])
+
+
 def forget(source: Source, run_id: int) -> None:
     """For a run that proves nothing, perhaps only since its new analysis."""
     known = proof(source).trials

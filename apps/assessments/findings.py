@@ -70,6 +70,9 @@ def _clear(row: Finding, assessment: Assessment, report: Report, plan: Plan, tri
 
 def _is_fixed(source: Source, found: Found, report: Report, plan: Plan, tries: Sequence[Try]) -> bool:
     """The passes of several assessments add up for a finding that depends on timing."""
+    if again := clean_runs.same_loss(found, report):
+        _trials.add_failure(source, again.run, has_burst=plan.verifies is not None)
+        return False
     if not _has_passed(found, plan, tries):
         return False
     later = [each for each in report.clean_runs if int(each.run) > int(found.run)]

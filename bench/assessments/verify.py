@@ -2,7 +2,7 @@
 
 early-ack  A worker acknowledges a job before it stores it. An assessment kills the worker.
 no-retry   A worker drops a job if its store is down. An experiment kills the store.
-no-drain   A web server exits with requests open. An experiment restarts one of two nodes.
+no-drain   A web server exits with requests open. An experiment restarts one of two nodes, three times.
 
 The three series share one dashboard, and use its API. Each repeats its test until the defect shows. It then verifies
 the finding 10 times on unchanged code, and 10 times after the fix. Each try begins with the finding as it was first stored.
@@ -22,7 +22,7 @@ from engine.json_object import Json
 from tests.support.dashboard.board import Board
 from tests.support.races import application
 
-TIMES = {"baseline": "2s", "recovery": {"timeout": "30s", "stable": "1s"}}
+TIMES = {"baseline": "2s", "recovery": {"timeout": "30s", "stable": "1s", "after_each": True}}
 EXPERIMENTS: dict[str, Json] = {
     "no-retry": {
         "target": "no-retry-db",
@@ -33,7 +33,7 @@ EXPERIMENTS: dict[str, Json] = {
     "no-drain": {
         "target": "no-drain-web",
         "steady_state": [{"probe": "http", "every": "500ms"}],
-        "faults": [{"for": "1s", "restart": {"nodes": "one"}}],
+        "faults": [{"for": "1s", "restart": {"nodes": "one"}}] * 3,
         "expect": {"impact": "slower"},
     },
 }

@@ -157,11 +157,15 @@ def _not_shown(row: Finding, run: Run, record: RunRecord, present: dict[int, str
 
 def _proves_fix(run: Run, record: RunRecord, source: Source) -> bool:
     """Also counts the run for a finding that depends on timing."""
+    if not _trials.proof(source).situation:
+        return not why_not(run, record, source)
+    found = findings.as_named(source, findings.by_key(involved_in(run)))
+    if run.verdict == "violated" and timing.has_same_loss(record, found):
+        _trials.add_failure(source, record.run, has_burst=bool(record.result.open_work))
+        return False
     if why_not(run, record, source):
         _trials.forget(source, run.pk)
         return False
-    if not _trials.proof(source).situation:
-        return True
-    trial = timing.passed_trial(record, findings.as_named(source, findings.by_key(involved_in(run))))
+    trial = timing.passed_trial(record, found)
     is_same_test = source.experiment_id == run.version.experiment_id  # another one has other odds
     return bool(is_same_test or trial.met) and _trials.add_passes(source, [trial])

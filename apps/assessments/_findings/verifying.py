@@ -95,10 +95,12 @@ def verification(row: Finding) -> Verification | None:
 
 
 def _unproven(row: Finding, since: datetime) -> Verification | None:
-    """Returns None unless a run has passed since then, but perhaps by luck."""
+    """Returns the outcome of a finding that depends on timing, if a run since then has one."""
     for proof in map(_trials.proof, row.sources.filter(cleared_at=None).exclude(trials=None)):
-        run = Run.objects.filter(pk__in=[trial.run for trial in proof.passes[:1]]).first()
+        run = Run.objects.filter(pk__in=[trial.run for trial in proof.trials[-1:]]).first()
         if run and _sources.began(run) >= since:
+            if not proof.passes:
+                return Verification(FOUND, STILL_THERE, run)
             return Verification(UNVERIFIED, f"{proof.summary}. {proof.reason} {STAYS_OPEN}", run)
     return None
 

@@ -48,7 +48,7 @@ def concluded(finding: Finding, report: Report) -> Report:
     report = baseline.compared(report, Report(report.entry, (finding,)))
     if report.fixed:
         return replace(report, verdict=Verdict.HELD, headline=f"{finding.key} is fixed")
-    if report.still_open:
+    if report.still_open and not clean_runs.same_loss(finding, report):
         proof, outcome = clean_runs.proof(finding, report.clean_runs), "neither found nor ruled out"
         if proof.situation and proof.passes:
             outcome = f"{text.uncapitalize(proof.summary)}, and stays open"

@@ -8,7 +8,7 @@ from engine.assessment._checking import Checked
 from engine.assessment._proof import situations
 from engine.assessment._proof.trials import Proof, Trial
 from engine.assessment.observations import Observation, Seen
-from engine.assessment.result import CleanRun, Cleared, Finding
+from engine.assessment.result import CleanRun, Cleared, Finding, Report
 from engine.judge.journey_result import LOST
 
 
@@ -48,3 +48,12 @@ def proof(finding: Finding, runs: Sequence[CleanRun]) -> Proof:
 
 def rule_out_luck(finding: Finding, runs: Sequence[CleanRun]) -> bool:
     return not situations.of(finding) or proof(finding, runs).is_fixed
+
+
+def same_loss(finding: Finding, report: Report) -> Finding | None:
+    """Returns the finding of the report in which the same fault lost the same data, whichever service it blames."""
+    if not (situations.of(finding) and finding.is_about(rules.About.LOSSES)):
+        return None
+    losses = (each for each in report.findings if each.is_about(rules.About.LOSSES))
+    place = finding.step, finding.journey, finding.effect
+    return next((each for each in losses if (each.step, each.journey, each.effect) == place), None)

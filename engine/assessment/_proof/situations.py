@@ -3,12 +3,13 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from engine.assessment import paths, questions, rules
+from engine.assessment import kinds, paths, questions, rules
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, Trait
 from engine.assessment.result import Finding
 from engine.journeys._passes.burst_log import JOBS, REQUESTS
 from engine.judge.result import Fault, Result
+from engine.target import WORKER
 
 
 class Situation(NamedTuple):
@@ -53,8 +54,19 @@ def behind(finding: Finding, observation: Observation) -> str:
         return ""
     if observation.has(Trait.HITS_LEADER) and finding.service == observation.dependency:
         return BUSY_FAILOVER
-    is_caller = bool(paths.service(observation.plan, finding.service).depends_on)
-    return JOB if is_caller and paths.in_background(observation.plan, finding.service) else WRITE
+    return JOB if _may_be_of_worker(finding, observation) else WRITE
+
+
+def _may_be_of_worker(finding: Finding, observation: Observation) -> bool:
+    """Unless a store is known to have lost the data, any worker that met the fault may have."""
+    if finding.kind == kinds.LOST_WRITES:
+        return False
+    callers = observation.step.callers if finding.is_about(rules.About.LOSSES) else ()
+    suspects = (paths.service(observation.plan, name) for name in (finding.service, *callers))
+    return any(
+        each.kind == WORKER or (bool(each.depends_on) and paths.in_background(observation.plan, each.name))
+        for each in suspects
+    )
 
 
 def _is_of_data(finding: Finding) -> bool:

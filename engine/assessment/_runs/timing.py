@@ -90,6 +90,8 @@ def passed_trial(record: RunRecord, finding: Finding) -> Trial:
 
 def has_same_loss(record: RunRecord, finding: Finding) -> bool:
     """A loss that is now blamed on another service may still be the same defect."""
+    if not any(each.again == finding.step for each in record.observations):
+        return False
     effects = (
         e for journey in record.result.journeys if journey.name == finding.journey for e in journey.effects
     )

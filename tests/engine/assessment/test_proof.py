@@ -64,6 +64,11 @@ def test_a_job_that_only_waits_or_belongs_to_another_worker_proves_nothing(work)
     assert verified(found(), changed)[1].fixed == ()
 
 
+def test_the_same_loss_is_not_fixed_if_another_service_is_blamed_now():
+    earlier = replace(found(), service="api", key="lost-effect:api")
+    assert verified(earlier, with_open_jobs, {"worker": LOSS})[1].headline == "lost-effect:api is not fixed"
+
+
 def test_a_loss_at_a_failover_needs_five_failovers_with_writes():
     def failed_over(run):
         changes = (LeaderChange(3.1, 5.0, "n1", "n2"),)
