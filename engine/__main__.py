@@ -159,7 +159,7 @@ def _parser(
     sub.add_argument("--env-file", type=Path, metavar="FILE", help="variables in place of .env", **many)
     sub.add_argument("--profile", help="compose profile to enable, or * for all", **many)
     sub.add_argument("--json", action="store_true")
-    sub = command("heal", heal, "roll back the faults that crashed runs left behind")
+    sub = command("heal", heal, "roll back the faults of runs that crashed")
     sub.epilog = help_text.exit_codes("no fault is left", "a fault is left", "internal error", "bad input")
     sub.add_argument("--all", action="store_true", help="also roll back faults of active runs")
     sub.add_argument("--json", action="store_true")
