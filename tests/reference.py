@@ -42,7 +42,9 @@ def _kinds() -> list[str]:
             "Images": _code(kind.images),
             "Login from": _code(variable for names in kind.logins.values() for variable in names),
             "Own templates": ", ".join(t.title for t in templates() if t.name in kind.templates),
-            "Settings in advice": _code(remedy.setting for remedy in kind.advice.values() if remedy.setting),
+            "Settings that a run reads": _code(kind.settings),
+            "Settings in advice": _code(each.code for each in kind.safeguards if each.is_proven),
+            "Settings to check": _code(each.code for each in kind.safeguards if not each.is_proven),
         }
         rows = [f"- **{title}:** {text}" for title, text in facts.items() if text]
         parts += [f"## {name}", f"**{kind.label}.** {catalogue.first(type(kind))}", "\n".join(rows)]

@@ -93,10 +93,11 @@ def _entry(result: Result) -> Iterator[Advice]:
     elected = [change.elected_at for change in result.leader_changes if change.elected_at is not None]
     lags = (o.end - at for o in outages for at in elected if o.end is not None and o.start <= at <= o.end)
     if (lag := max(lags, default=0.0)) >= MAX_ENTRY_LAG:
-        words = (
-            f"The entry address found the new leader {text.seconds(lag)} late. Check the nodes more often."
+        words = f"The entry address found the new leader {text.seconds(lag)} late."
+        yield Advice(
+            f"That is HAProxy's setting for frequent health checks. {words}",
+            "default-server inter 1s fall 2 rise 1",
         )
-        yield Advice(words, "HAProxy: default-server inter 1s fall 2 rise 1")
 
 
 def _load(load: Load | None) -> Iterator[Advice]:

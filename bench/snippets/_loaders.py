@@ -80,10 +80,9 @@ def loaders() -> Iterator[Loader]:
 
 
 def stores() -> Iterator[Library]:
-    """The settings that the kinds of service advise, in the form of libraries. `bench.advice` has the proven ones."""
+    """The settings that the kinds of service advise, in the form of libraries."""
     for name, kind in kinds.built_in():
-        unproven = (safeguard for safeguard in kind.safeguards if not safeguard.is_proven)
-        settings = [safeguard.code_of(setting) for safeguard in unproven for setting in safeguard.settings]
+        settings = [each.code_of(setting) for each in kind.safeguards for setting in each.settings]
         yield Library(name, "", [name], {setting: f"`{setting}`" for setting in settings})
 
 

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 PATRONI = "Patroni"  # a setup
 _IN_PATRONI = "in `patronictl edit-config`"
+_WAITS_FOR_STANDBY = Setting("synchronous_commit", "on", as_good="remote_.*")
 # Patroni requires that loop_wait + 2 * retry_timeout is at most ttl, which is at least 20.
 _SHORT_LOCK = (
     Setting("ttl", "20", unit=1),
@@ -130,7 +131,7 @@ class Postgres(Kind):
         ),
         Safeguard(
             ("failover",),
-            (Setting("synchronous_standby_names", "'ANY 1 (*)'", as_good=".+"),),
+            (Setting("synchronous_standby_names", "'ANY 1 (*)'", as_good=".+"), _WAITS_FOR_STANDBY),
             WAITS_FOR_REPLICA,
             syntax="{} = {}",
             note="Promote only the standby that is furthest ahead.",
@@ -150,7 +151,7 @@ class Postgres(Kind):
         ),
         Safeguard(
             ("failover",),
-            (Setting("synchronous_commit", "on", as_good="remote_.*"),),
+            (_WAITS_FOR_STANDBY,),
             WAITS_FOR_REPLICA,
             syntax="{} = {}",
         ),

@@ -147,7 +147,6 @@ loaders:
       new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
       var topic = new Properties();
       topic.load(new StringReader("<<min.>>"));
-      topic.load(new StringReader("<<flush.>>"));
       topic.load(new StringReader("<<unclean.>>"));
       org.apache.kafka.clients.admin.Admin.create(settings)
         .createTopics(List.of(new org.apache.kafka.clients.admin.NewTopic("safe", 1, (short) 1).configs((Map) topic))).all().get();

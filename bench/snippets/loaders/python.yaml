@@ -297,11 +297,11 @@ loaders:
           return {name: True if value == "true" else value}
       client = pymongo.MongoClient("127.0.0.1", PORT, directConnection=True, **option("<<readP>>"))
       client.lab.get_collection("orders", write_concern=pymongo.WriteConcern(**option("<<w:>>"))).insert_one({})
-      client.lab.get_collection("orders", write_concern=pymongo.WriteConcern(**option("<<j:>>"))).insert_one({})
       client.lab.get_collection("orders", read_concern=ReadConcern(option("<<readC>>")["readConcern"])).find_one()
       config = client.admin.command("replSetGetConfig")["config"]
       name, value = "<<settings.>>".removeprefix("settings.").split(": ")
       config["settings"][name] = int(value)
+      config |= option("<<writeConcern>>")
       client.admin.command("replSetReconfig", config, force=True)
 
   - library: rabbitmq
@@ -316,7 +316,6 @@ loaders:
       channel.confirm_delivery()
       arguments = option("<<x->>", str)
       channel.queue_declare("orders", arguments=arguments, **option("<<durable>>"))
-      channel.basic_publish("", "orders", b"", pika.BasicProperties(**option("<<delivery>>")))
 
   - library: opensearch
     kind: opensearch

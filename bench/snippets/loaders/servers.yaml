@@ -74,7 +74,7 @@ loaders:
     code: |
       psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<synchronous_c>>"
       psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<synchronous_s>>"
-      psql -h 127.0.0.1 -p $PORT -U postgres -c "ALTER SYSTEM SET <<fsync>>"
+      psql -h 127.0.0.1 -p $PORT -U postgres -c "BEGIN; <<SET>>"
 
   - &mariadb
     library: mariadb
@@ -82,10 +82,8 @@ loaders:
     code: |
       apply() { mariadb --no-defaults --skip-ssl -h 127.0.0.1 -P $PORT -u root -e "SET GLOBAL $1"; }
       apply "<<innodb>>"
-      apply "<<sync>>"
       apply "<<rpl>>"
-      apply "<<transaction_>>"
-      mariadbd --no-defaults --<<transaction->> --help --verbose | grep -q '^transaction-isolation *SERIALIZABLE'
+      mariadb --no-defaults --skip-ssl -h 127.0.0.1 -P $PORT -u root -e "<<SET>>"
   - {<<: *mariadb, library: mysql, kind: mysql}
 
   - &pgbouncer
@@ -109,4 +107,9 @@ loaders:
   - {<<: *pgbouncer, library: Django}
   - {<<: *pgbouncer, library: SQLAlchemy, variant: psycopg or psycopg2}
 
-  - {library: etcd, kind: etcd, code: <<etcd>> --version}
+  - library: etcd
+    kind: etcd
+    code: |
+      etcd <<--election>> --version
+      etcd <<--heartbeat>> --version
+      etcdctl --endpoints 127.0.0.1:$PORT get key <<--consistency>>

@@ -24,6 +24,7 @@ from engine.judge.result import Fault, Result
 from engine.verdict import Judgement, Verdict
 
 OF_ROLLBACK = ("clean", "test data", "other nodes", "leaders", host_bans.NAME)
+OF_RECOVERY = ("recovers", "recovery after rollback", "users recover", "users recover after rollback")
 OF_WORKLOAD = ("lost writes", "consistency", "staleness")
 # Limits that a person sets, and that a passed run lists too.
 STATED = (
@@ -137,9 +138,13 @@ def _title_and_harm(result: Result, rank: str) -> tuple[str, int]:
         return BY_FATE[writes.fate]
     if rank not in BY_RANK and result.impact == "errors" and _only_waited(result):
         return WAITED
-    if rank not in BY_RANK and result.impact == "down" and "recovers" in map(rank_of, missed(result)):
+    if rank not in BY_RANK and result.impact == "down" and _recovered_late(result):
         return SLOW_RECOVERY
     return BY_RANK.get(rank) or BY_IMPACT.get(result.impact, OTHER)
+
+
+def _recovered_late(result: Result) -> bool:
+    return any(each.name.rpartition(": ")[2] in OF_RECOVERY for each in missed(result))
 
 
 def _only_waited(result: Result) -> bool:

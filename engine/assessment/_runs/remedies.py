@@ -191,7 +191,9 @@ def _no_takeover(result: Result, kind: str) -> Advice:
     """A failover may be set up, and only take longer than the fault lasted."""
     advice = _slow_failover(result, kind)
     if not advice.changes:
-        advice = Advice("Check that automatic failover is set up, and how long it waits.")
+        unread = "" if result.settings else kinds.of(kind).failover.setting
+        question = f"whether {unread} can be lower" if unread else "what delayed it"
+        advice = Advice(f"Check that automatic failover is set up, and {question}.")
     return advice.followed_by("No other node took over in time.")
 
 

@@ -168,7 +168,7 @@ def test_a_store_that_the_journey_needs_is_blamed_also_after_a_slow_kill():
 
 def test_a_single_redis_that_forgot_writes_is_told_to_persist_them():
     (finding,) = report(PLAN, [marked(run("cache", Taken()), "lost", {2.9: "f0"})]).findings
-    assert "`appendonly yes, appendfsync always`" in finding.fix
+    assert "`appendonly yes` and `appendfsync always`" in finding.fix
 
 
 def test_jobs_that_wait_are_not_lost():
@@ -250,10 +250,10 @@ def test_a_failover_gets_the_time_of_its_settings():
     ]
     assert not found(Taken(30, ORDER))
     (slow,) = found(Taken(34, ORDER, until=31.5))
-    assert (slow.kind, slow.class_, slow.fix[:29]) == (
+    assert (slow.kind, slow.class_, slow.fix) == (
         "slow-failover",
         "risk",
-        "Lower down-after-milliseconds",
+        "Check whether down-after-milliseconds can be lower, or accept the outage.",
     )
     assert [(f.kind, f.class_) for f in found(Taken(50, ORDER))] == [("single-point", "defect")]
     (ignored,) = found(Taken(50, ORDER), leader_changes=(LeaderChange(3.0, 34.0, "n1", "n2"),))

@@ -33,7 +33,7 @@ def titles(run):
             "Slow calls from shop to postgres",
             "give its callers a timeout",
         ),
-        ("data", "lost-writes:redis", "Lost writes in redis", "`appendonly yes, appendfsync always`"),
+        ("data", "lost-writes:redis", "Lost writes in redis", "`appendonly yes` and `appendfsync always`"),
         ("nginx", "no-timeout:nginx:shop", "Hanging calls from nginx to shop", "`proxy_read_timeout 3s;`"),
         ("haproxy-pause", "no-timeout:lb:web", "Hanging calls from lb to web", "`timeout server 3s`"),
         ("haproxy-kill", "missed-limit:web:#7", "Failed calls from lb to web", "`option redispatch 1`"),
