@@ -10,6 +10,7 @@ from apps.assessments import _trials
 from apps.assessments.models import Finding, Repeat
 from apps.audit.origin import acting
 from apps.experiments.models import Experiment
+from apps.runs._results import result_of
 from apps.runs.approvals import ApprovalNeeded
 from apps.runs.models import Run
 from apps.runs.services import request_run
@@ -17,6 +18,8 @@ from engine.assessment._proof import situations
 from engine.assessment._runs import timing
 from engine.errors import EngineError
 from engine.experiment import Experiment as Definition
+
+MAX_INCONCLUSIVE = 5  # from this run of a verification on, an inconclusive run ends it
 
 
 def start(
@@ -43,7 +46,7 @@ def adjust(run: Run, definition: Definition) -> Definition:
 
 
 def go_on(run: Run) -> None:
-    """Starts the next run if this one has passed, but perhaps by luck. An approval covers only one run."""
+    """Starts the next run if this one was inconclusive, or may have passed by luck. An approval covers only one run."""
     if not (repeat := _of(run)):
         return
     row, number, experiment = repeat.finding, repeat.number, run.version.experiment
@@ -57,10 +60,17 @@ def go_on(run: Run) -> None:
     ):
         return
     proof = _trials.proof(source)
-    if proof.needs_run(number) and proof.passes[0].run == str(run.pk):
+    is_unproven = proof.needs_run(number) and proof.passes[0].run == str(run.pk)
+    if is_unproven or (_is_inconclusive(run) and number < MAX_INCONCLUSIVE):
         # After a refusal, as by a halt, the finding says how far the runs have come.
         with suppress(EngineError), acting(run.requested_by, f"finding {row.pk}"):
             start(row, experiment, run.requested_by, run.trigger, number=number + 1)
+
+
+def _is_inconclusive(run: Run) -> bool:
+    """As on a busy host. No further fault follows a run that was stopped, or whose rollback is in doubt."""
+    is_clean = all(fault.state == "clean" for fault in result_of(run).faults)
+    return run.verdict == "unknown" and run.ending in ("finished", "failed") and is_clean
 
 
 def _of(run: Run) -> Repeat | None:

@@ -59,6 +59,7 @@ def test_five_passes_close_what_failed_twice_in_a_row(kill, lost_one, sound):
 def test_verify_fix_goes_on_until_it_can_tell(admin_client, lost_one, sound):
     assert verify(admin_client, lost_one)[:2] == (1, "found")
     assert verify(admin_client, replace(sound, ending="aborted"))[:2] == (1, "unverified")
+    assert verify(admin_client, replace(sound, verdict=Verdict.UNKNOWN))[:2] == (5, "unverified")
     runs, state, text = verify(admin_client, failed_over(sound))
     assert (runs, state, text.endswith("writes in progress 5 times.")) == (5, "fixed", True)
 

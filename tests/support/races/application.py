@@ -31,7 +31,8 @@ def running(defect: str, folder: Path) -> Iterator[list[Json]]:
     folder.mkdir()
     shutil.copy(PROGRAMS, folder)
     try:
-        yield (_behind_nginx if defect == "no-drain" else _with_worker)(defect, folder)
+        services = (_behind_nginx if defect == "no-drain" else _with_worker)(defect, folder)
+        yield [service | {"connection": {"timeout": "10s"}} for service in services]  # for a busy host
     finally:
         for process in psutil.process_iter():  # a rollback has given some of them new pids
             with suppress(psutil.Error):
