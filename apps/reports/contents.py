@@ -273,7 +273,9 @@ def context(run: Run) -> dict[str, object]:
         "explanation": _page.explanation(result, plan, _evidence.excerpt(result, record_of(run))),
         "call_map": _page.call_map_of_run(result, plan),
         "health_only": health_only(run, result),
-        "precision": [e["data"]["text"] for e in shown if e["kind"] == "note" and "check_interval" in e["data"]],
+        "precision": [
+            e["data"]["text"] for e in shown if e["kind"] == "note" and "check_interval" in e["data"]
+        ],
         "violations": violations,
         "people_events": people,
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],

@@ -8,6 +8,8 @@ from engine.judge.result import Operations, Recovery, Result
 from engine.judge.workload_recovery import write_pause
 from engine.verdict import Verdict
 
+MIN_OUTAGE = 0.001  # seconds; less is an error of rounding
+
 
 def _writes(met: Result, operations: Operations | None) -> str:
     """Of the workload, or else of the journey's effect that lost the most."""
@@ -59,7 +61,7 @@ def _outage(run: Recording, recovery: Recovery) -> str:
     if not recovery.broken:
         pause = write_pause(run)
         return "Stayed in steady state" if pause is None else f"Writes paused for {text.seconds(pause)}"
-    if not (down := recovery.out_of_tolerance - recovery.own_wait):
+    if (down := recovery.out_of_tolerance - recovery.own_wait) < MIN_OUTAGE:
         line = f"Recovered in {text.seconds(recovery.time_to_recover_from_injected)}"
     else:
         how = "Slow" if recovery.probe and run.readings[recovery.probe].good.all() else "Down"

@@ -56,7 +56,9 @@ def limits_of_journey(run: Recording, state: JourneyState, expect: Expect) -> li
     periods = ([period_of(run, fault) for fault in step] for step in steps(run.faults))
     every = [Checks("", during(run.readings[state.name], of_step), state.tolerance) for of_step in periods]
     bounds = {"availability": expect.availability_during_faults, "p99": expect.p99_during_faults}
-    return [_judged(f"{name} during faults", bound, every, "requests") for name, bound in bounds.items() if bound]
+    return [
+        _judged(f"{name} during faults", bound, every, "requests") for name, bound in bounds.items() if bound
+    ]
 
 
 def restarts_node(fault: Fault) -> bool:
@@ -132,8 +134,14 @@ def _judged(name: str, bound: Comparison, every: Sequence[Checks], noun: str = "
     limit = f"{'min' if at_least else 'limit'} {text.limit(bound.bound, bound.unit)}"
     line = f"{sentence(what)}{place} {measured} during faults ({limit})"
     if bound.measure == "availability" and at_least:
-        has_time_limit = any(checks.tolerance.bound(measure) for checks in every for measure in ("p99", "max"))
+        has_time_limit = any(
+            checks.tolerance.bound(measure) for checks in every for measure in ("p99", "max")
+        )
         failed = "failed or were slow" if has_time_limit else "failed"
-        allowed = "none may" if bound.bound == 1 else f"only {text.limit(round(1 - bound.bound, 9), bound.unit)} may"
+        allowed = (
+            "none may"
+            if bound.bound == 1
+            else f"only {text.limit(round(1 - bound.bound, 9), bound.unit)} may"
+        )
         line = f"{text.share(1 - value)} of {noun}{place} {failed} during faults ({allowed} fail)"
     return Judgement(name, Verdict.VIOLATED, line, bound.text(), measured)

@@ -106,7 +106,9 @@ def _recovers(
         return judgement(Verdict.HELD, f"Recovered in {measured}", measured)
     if uncertainty > LOW_RATE and took - uncertainty <= limit:
         span = f"{text.seconds(max(took - uncertainty, 0))} to {measured}"
-        return judgement(Verdict.UNKNOWN, f"Recovery took {span}, so it may have missed the limit of {longest}", span)
+        return judgement(
+            Verdict.UNKNOWN, f"Recovery took {span}, so it may have missed the limit of {longest}", span
+        )
     return judgement(Verdict.VIOLATED, f"Recovery took {measured} (limit {longest})", measured)
 
 

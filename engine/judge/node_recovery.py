@@ -107,7 +107,9 @@ def node_recovery(
     # A check that was under way at the injection may have failed because of it.
     tested = [name for name in hit if had_worked(nodes[name].good[nodes[name].completed < began])]
     if not tested:
-        return Judgement(NAME, Verdict.HELD, "No node with its own health check had a fault", EXPECTED, "none")
+        return Judgement(
+            NAME, Verdict.HELD, "No node with its own health check had a fault", EXPECTED, "none"
+        )
 
     def is_back(own: Readings) -> bool:
         after, last = own.good[own.scheduled >= began], own.good[own.scheduled >= since]

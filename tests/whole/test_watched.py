@@ -60,4 +60,6 @@ def test_the_database_is_paused_and_the_report_tells_how_the_shop_took_it(
     expect(page.locator("#explanation")).to_contain_text("shop db paused → shop api → shop → ")
     expect(page.locator("#expectations-table")).to_contain_text("≤ 100 ms")
     for service in ("shop db", "shop api", "shop"):
-        expect(page.locator(f".service[data-strip='{service}']")).to_contain_text(re.compile(r"(down|degraded) (≥ )?\d"))
+        expect(page.locator(f".service[data-strip='{service}']")).to_contain_text(
+            re.compile(r"(down|degraded) (≥ )?\d")
+        )

@@ -57,9 +57,19 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
     more = len(reasons[1:]) + found.more if found else 0
     reason, chain = reason.removesuffix("."), _chain(result, summary)
     loss, scope = result.cluster.explanation if result.cluster else "", " ".join(_cluster.claims(result))
-    explained = Explanation(heading, reason, more, chain, loss=loss, anomaly=_anomaly(result), scope=scope,
+    explained = Explanation(
+        heading,
+        reason,
+        more,
+        chain,
+        loss=loss,
+        anomaly=_anomaly(result),
+        scope=scope,
         recovery=f"Users recovered as soon as {back} was back." if (back := _users.back_with(result)) else "",
-        is_stated=_is_stated(result, reason), is_of_data=bool(_wrong_data(result)), outlasts_fault=_outlasts_fault(result))
+        is_stated=_is_stated(result, reason),
+        is_of_data=bool(_wrong_data(result)),
+        outlasts_fault=_outlasts_fault(result),
+    )
     is_of_alerts = any(each.name in _alerts.JUDGEMENTS for each in missed(result)[:1])
     if is_of_alerts or explained.is_of_data:  # the errors of requests don't explain that
         return explained
@@ -68,7 +78,10 @@ def explanation(result: Result, summary: Json, excerpt: Entry | None) -> Explana
 
 
 def _is_stated(result: Result, reason: str) -> bool:
-    return reason == result.headline or any(rank_of(worst) in ON_TILES for worst in missed(result)[:1])
+    rank = next(map(rank_of, missed(result)), "")
+    if rank == _users.RECOVER and result.user_recovery.in_doubt and not result.user_recovery.at_least:
+        return False  # earlier releases stored the certain part only in the reason
+    return reason == result.headline or rank in ON_TILES
 
 
 def _outlasts_fault(result: Result) -> bool:

@@ -152,7 +152,9 @@ def described(journey: str, effect: EffectResult, *, names_journey: bool = False
     fates, clauses = zip(*(list(_problems(words, effect)) or [_arrived(words, effect)]), strict=True)
     is_open = effect.lost is None or effect.still_arriving or fates[0] is Fate.STALLED
     lost = None if is_open else (effect.lost or 0) - effect.stalled
-    return Writes(fates[0], clauses, lost, effect.acknowledged, words.noun, effect.missing or effect.lost or 0)
+    return Writes(
+        fates[0], clauses, lost, effect.acknowledged, words.noun, effect.missing or effect.lost or 0
+    )
 
 
 def worst(journeys: Iterable[JourneyResult]) -> Writes | None:

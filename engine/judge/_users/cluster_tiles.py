@@ -87,4 +87,4 @@ def _replicas(cluster: Cluster) -> Tile:
     if unread:
         agreeing = f"{len(same)} of {len(cluster.replicas)} agree"
         return Tile("Replicas", agreeing, "plain", [f"{text.join(unread)} not read"])
-    return Tile("Replicas", "Agree", "ok", [f"read on {text.join(same)}"])
+    return Tile("Replicas", "Agree", "ok", [f"read on all {len(same)} nodes"])

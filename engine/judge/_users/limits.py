@@ -67,7 +67,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
             AFTER_ROLLBACK,
             expect.users_recover_after_rollback,
             recovery.time_to_recover_from_healed,
-            "Recovery after rollback took",
+            "After the rollback, the outage went on for",
         ),
     ):
         if limit is None:

@@ -7,7 +7,17 @@ from engine.judge import _journey_words
 from engine.judge._users.basis import PROCESS_CHECKS
 from engine.judge._users.limits import AFTER_ROLLBACK, RECOVER
 from engine.judge._users.outage_end import ROLLBACK, SAME_MOMENT, back_with, lasted_as_the_fault
-from engine.judge._users.tile import UNCERTAIN, Tile, fitted, limit_in_words, limit_of, not_measured, of_users, tone_of, why_missing
+from engine.judge._users.tile import (
+    UNCERTAIN,
+    Tile,
+    fitted,
+    limit_in_words,
+    limit_of,
+    not_measured,
+    of_users,
+    tone_of,
+    why_missing,
+)
 from engine.judge.result import Recovery, Result
 
 RECOVERY = "Recovery time"
@@ -28,7 +38,12 @@ def recovery_tile(result: Result, last: str) -> Tile:
     notes = fitted(_meaning(result), bound, last and f"last run: {text.uncapitalize(last)}")
     if tone == "bad" and bound and limit and limit.name != AFTER_ROLLBACK and bound not in notes[0]:
         notes[:2] = [" · ".join(notes[:2])]  # a missed limit stays in sight
-    return Tile(RECOVERY, recovery.in_words, tone, [*(notes or ["from the start of the fault"]), *_slowest_node(result)])
+    return Tile(
+        RECOVERY,
+        recovery.in_words,
+        tone,
+        [*(notes or ["from the start of the fault"]), *_slowest_node(result)],
+    )
 
 
 def severity(recovery: Recovery) -> tuple[bool, float]:
@@ -75,13 +90,18 @@ def _of_outage(result: Result, took: float) -> str:
         return f"until {service} was back"
     if lasted_as_the_fault(result):
         return "as long as the fault lasted"
-    if result.outage_ended_by == ROLLBACK and (rest := result.service_recovery_time or 0.0) >= SAME_MOMENT:
-        return f"ended {text.seconds(rest)} after the fault"
+    if (
+        result.outage_ended_by == ROLLBACK
+        and (rest := recovery.time_to_recover_from_healed or 0.0) >= SAME_MOMENT
+    ):
+        return f"ended {text.seconds(rest)} after the rollback"
     return ""
 
 
 def _has_lost_writes(result: Result) -> bool:
-    return any(writes and writes.lost for writes in (result.operations, _journey_words.worst(result.journeys)))
+    return any(
+        writes and writes.lost for writes in (result.operations, _journey_words.worst(result.journeys))
+    )
 
 
 def _slowest_node(result: Result) -> list[str]:

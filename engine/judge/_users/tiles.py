@@ -7,7 +7,18 @@ from engine.judge._users.basis import PROCESS_CHECKS, impact_label
 from engine.judge._users.impact import MIN_FOR_PERCENTILE, UNAFFECTED, slow_above
 from engine.judge._users.limits import IMPACT, P99, RECOVER
 from engine.judge._users.recovery_tile import recovery_tile
-from engine.judge._users.tile import NOT_MEASURED, UNCERTAIN, Tile, fitted, limit_in_words, limit_of, not_measured, of_users, tone_of, why_missing
+from engine.judge._users.tile import (
+    NOT_MEASURED,
+    UNCERTAIN,
+    Tile,
+    fitted,
+    limit_in_words,
+    limit_of,
+    not_measured,
+    of_users,
+    tone_of,
+    why_missing,
+)
 from engine.judge._users.words import waited
 from engine.judge.result import Result, Users
 from engine.verdict import Verdict
@@ -116,7 +127,9 @@ def _latency(result: Result, users: Users) -> Tile:
         value = f"> {text.limit(users.timeout, 'duration')}"
         return Tile(LATENCY, value, tone_of(limit, affected=True), notes or ["requests timed out"])
     if limit and users.p99_wait not in (None, users.p99):  # the figure that the limit was compared with
-        return Tile("Longest waits", limit.measured, tone_of(limit, affected=result.impact != UNAFFECTED), notes)
+        return Tile(
+            "Longest waits", limit.measured, tone_of(limit, affected=result.impact != UNAFFECTED), notes
+        )
     if (why := too_few_succeeded(users)) or users.p99 is None:
         return not_measured(LATENCY, why or "too few slow requests succeeded", *notes)
     if (users.failed and users.p99_wait) or not notes:
@@ -132,7 +145,11 @@ def _lost(result: Result) -> Tile:
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)
     stale = ["no stale reads"] if has_no_stale_read(result) and not result.is_about_cluster else []
     if lost is not None and not (writes and (writes.lost or not lost)):
-        notes = [f"of {total:,} acknowledged", *stale, *map(text.uncapitalize, writes.clauses if writes else ())]
+        notes = [
+            f"of {total:,} acknowledged",
+            *stale,
+            *map(text.uncapitalize, writes.clauses if writes else ()),
+        ]
         if operations and operations.overwritten:
             notes[:1] = [f"{notes[0]}, {operations.checked:,} checked", "the others were overwritten"]
         return Tile(LOST, f"{lost:,}", _data_tone(result, is_wrong=lost > 0), notes)

@@ -83,7 +83,9 @@ def test_a_shared_link_and_a_notification_quote_no_service(
     admin_client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pdf, "as_pdf", pdf.as_html)  # the same template, and its text can be searched
-    monkeypatch.setattr(pdf, "first_pages", lambda name, context, _: render_to_string(name, context | {"paper": True}))
+    monkeypatch.setattr(
+        pdf, "first_pages", lambda name, context, _: render_to_string(name, context | {"paper": True})
+    )
     Route.objects.create(name="all", url="", severity=Severity.INFO)
     error = "status 500: crimson"
     stored = result(

@@ -50,7 +50,10 @@ def test_a_cluster_names_its_loss_before_its_two_leaders():
 def test_a_reason_begins_with_a_capital_unless_it_begins_with_a_name():
     limit = Judgement("shop: recovers", Verdict.VIOLATED, "shop: not recovered")
     check = Judgement("linearizable", Verdict.VIOLATED, "a read was stale")
-    assert reasons(replace(FAILED, expectations=(limit,), checks=(check,))) == ["A read was stale", limit.headline]
+    assert reasons(replace(FAILED, expectations=(limit,), checks=(check,))) == [
+        "A read was stale",
+        limit.headline,
+    ]
 
 
 def test_a_run_of_an_earlier_release_shows_no_margin():
@@ -63,7 +66,9 @@ def test_a_worker_that_stored_nothing_for_a_while_is_not_called_recovered():
     journey = JourneyResult("event", "", (), 64, 64, 1.0, None, None, effects=(effect,))
     users = Users("entry", ("nginx",), Recovery(availability=1.0))
     page = exports.as_html(stored(replace(FAILED, impact="unaffected", users=users, journeys=(journey,))))
-    assert part(page, 'data-figure="recovery"').startswith("Recovery time No outage but events were up to 21 s late")
+    assert part(page, 'data-figure="recovery"').startswith(
+        "Recovery time No outage but events were up to 21 s late"
+    )
     assert "recovered in" not in page
 
 
@@ -85,7 +90,9 @@ def test_the_pdf_of_a_large_run_has_at_most_three_pages(admin_client, lines_of_n
     probes = (*PROBES, *(Recovery(f"s{i}", "mail", availability=1.0) for i in range(60)))
     passed = tuple(Judgement(f"s{i}: recovers", Verdict.HELD, "Recovered") for i in range(60))
     faults = tuple(replace(FAILED.faults[0], id=f"f{i}") for i in range(40))
-    result = replace(FAILED, probes=probes, services=probes, faults=faults, expectations=passed + FAILED.expectations)
+    result = replace(
+        FAILED, probes=probes, services=probes, faults=faults, expectations=passed + FAILED.expectations
+    )
     run = with_slower_checks(stored(result))
     services.note(run, "Add a replica.\n" * lines_of_notes, "decision", "ada")
     pages = pages_of(admin_client.get(f"/runs/{run.pk}/report/pdf").content)

@@ -185,7 +185,7 @@ def test_the_result_says_who_ended_the_outage(
     [
         ({"fault": "pause"}, (5, 20), "as long as the fault lasted"),
         ({"fault": "pause"}, (12, 20), "limit 18 s"),
-        ({"fault": "pause"}, (5, 23), "ended 3.00 s after the fault"),
+        ({"fault": "pause"}, (5, 23), "ended 2.00 s after the rollback"),
         ({"restarted_at": 21}, (5, 22), "until db was back"),
         ({"own_wait": 1}, (5, 22), "plus 1.00 s waiting for a restart"),
     ],
@@ -222,9 +222,7 @@ def test_live_tiles_tell_waits_from_errors_and_expect_the_writes_of_a_journey() 
     own = {"good": 0, "total": 4, "p99": None, "failed_after": 5.0, "timed_out": 4}
     intervals = [{"t": t, "width": 1.0, "probes": {"order": own}} for t in (0.0, 1.0, 2.0)]
     shown = live_tiles({"probes": [{"name": "order", "kind": "journey"}]}, [fault], intervals)
-    assert (
-        str(shown["failed"]) == "Timeouts: 100% (8 of 8 requests got no answer; none got an error)"
-    )
+    assert str(shown["failed"]) == "Timeouts: 100% (8 of 8 requests got no answer; none got an error)"
     assert (shown["latency"].value, shown["lost"].notes) == ("–", ["known when the run ends"])
     assert live_tiles({"probes": [{"name": "order", "kind": "http"}]}, [], [])["lost"].notes == [
         "no test data written"

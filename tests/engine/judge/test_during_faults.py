@@ -76,8 +76,14 @@ def judged(run: Recording, service: str) -> Judgement:
 @pytest.mark.parametrize(
     ("fails", "headline"),
     [
-        (lambda probe, _: probe == "books", "100% of health checks of books failed during faults (only 10% may fail)"),
-        (lambda _, node: node == "api2", "100% of health checks of home on api2 failed during faults (only 10% may fail)"),
+        (
+            lambda probe, _: probe == "books",
+            "100% of health checks of books failed during faults (only 10% may fail)",
+        ),
+        (
+            lambda _, node: node == "api2",
+            "100% of health checks of home on api2 failed during faults (only 10% may fail)",
+        ),
     ],
     ids=["one probe", "one node"],
 )

@@ -13,7 +13,12 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("run", type=int, help="number of the run")
-        parser.add_argument("--format", choices=[*FORMATS], default="json", help="pdf is a summary, and pdf-full has all evidence; default: json")
+        parser.add_argument(
+            "--format",
+            choices=[*FORMATS],
+            default="json",
+            help="pdf is a summary, and pdf-full has all evidence; default: json",
+        )
         parser.add_argument("-o", "--output", metavar="FILE", required=True, help="the file to write")
 
     def handle(self, *args: Any, **options: Any) -> None:
