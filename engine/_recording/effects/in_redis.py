@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from typing import Any
 
+from engine._causes import Cause, Reason
 from engine._recording.effects.parts import FULL_SIZES, Place, Trace, why_not_lasting
 from engine.journeys._answers import words
 from engine.journeys.sending import Failure
@@ -24,6 +25,7 @@ _READS = {  # by type: the command for the size, and the words of the one for al
     b"hash": ("HLEN", "hgetall"),
     b"stream": ("XLEN", "xrange", "-", "+"),
 }
+_CAPPED = Reason("it seems to keep only the newest entries", Cause.CUT_OFF)
 _VARYING = re.compile(r"[0-9a-f-]{16,}|\d+")
 
 
@@ -97,7 +99,7 @@ class _Search:
         elements: Any = await self._client.call(command, key, *rest)
         for trace in self._traces:
             if len(trace.within(elements)) == len(trace.values):
-                why_not = "it seems to keep only the newest entries" if size in FULL_SIZES - {5} else ""
+                why_not = _CAPPED if size in FULL_SIZES - {5} else ""
                 if command == "lrange" and re.search(r"\b(jobs?|tasks?|wait|todo|work)$", words(key)):
                     why_not = "it seems to be a queue"
                 return await self._place(key, f"key {key}", [command, key, *rest], trace, why_not)

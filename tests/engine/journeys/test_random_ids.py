@@ -32,5 +32,5 @@ def test_new_ids_differ_and_have_their_format(name):
 
 def test_a_journey_may_still_keep_a_value_under_the_name_of_a_format():
     steps = [{"post": "/orders", "keep": {"ulid": "id"}}]
-    effects = [{"name": "stored", "get": "/orders/{ulid}", "by": "ulid"}]
+    effects = [{"name": "stored", "get": "/orders/{ulid}", "by": "ulid", "times": "at-least-once"}]
     assert journeys.read({"name": "order", "steps": steps, "effects": effects}).effects
