@@ -50,6 +50,9 @@ class Causes:
         early = np.fromfile(file, "<i8") if self._read_at else np.zeros(0, np.int64)
         self._early, times = np.unique(early, return_counts=True)
         self._early_twice = self._early[times > 1]
+        # An application may list a write that it has not stored yet, so only a store's own answer counts later on.
+        later = recorded.arrivals(run.directory, journey, effect)["number"]
+        self._seen = np.union1d(self._early, later) if self._effect.store_key else self._early
 
     def _over_before(self, numbers: Numbers, time: int) -> NDArray[np.bool_]:
         due = self._passes["scheduled"]
@@ -60,7 +63,7 @@ class Causes:
         return self._over_before(numbers, self._read_at - SETTLED) & ~np.isin(numbers, self._early)
 
     def vanished(self, lost: Numbers) -> int | None:
-        return int(np.isin(lost, self._early).sum()) if self._read_at else None
+        return int(np.isin(lost, self._seen).sum()) if self._read_at or len(self._seen) else None
 
     def of_duplicates(self, twice: Numbers, faults: list[str]) -> list[str]:
         """Corrects `faults` for passes that were over before the first fault. Only a redelivery can repeat these."""
