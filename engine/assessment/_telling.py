@@ -62,6 +62,7 @@ def sources(
     logs = [log for log in logs if log.trace or log.row["level"] == "error" or log.row["count"] > 1]
     if not finding.effect:  # the one error that ended a thread did not fail the requests
         logs = [log for log in logs if log.row["count"] > 1 or not _is_of_other_thread(log)]
+    logs.sort(key=lambda log: not any(mark in log.row["text"] for mark in finding.marks))
     if About.TIMEOUT in rule.about:
         logs = _without_timeouts(logs, is_located=any(stack.location for stack in stacks))
     is_own = finding.service == finding.dependency and not observation.has(Trait.FILLS_DISK)

@@ -136,6 +136,15 @@ def test_without_matching_errors_the_loss_lies_between_the_request_and_the_store
     assert "Search the logs of api and worker" in finding.fix
 
 
+def test_an_error_with_a_lost_test_id_blames_the_worker_and_is_quoted_first():
+    of_job = row(f"ERROR job cb2.7 failed\n{in_psycopg(9)}", service="worker")
+    killed = run(
+        "db", Taken(), measurements={"logs": [row(in_psycopg(41), service="worker", count=30), of_job]}
+    )
+    (finding,) = report(PLAN, [marked(killed, "lost", dict.fromkeys([2.5, 2.7, 2.9], "f0"))]).findings
+    assert (finding.service, finding.location) == ("worker", "shop/prices.py:9")
+
+
 def test_a_store_is_blamed_for_writes_that_were_read_there_whatever_the_worker_logs():
     assert lost_in_db(3, vanished=2).key == "lost-writes:db"
 
