@@ -91,7 +91,7 @@ def _alert(result: Result) -> Iterator[Figure]:
 def _verdict(result: Result) -> Iterator[Figure]:
     for key in ("verdict", "headline", "ending"):
         value = str(getattr(result, key))
-        yield Figure(key, _name(key), value, shown(value))
+        yield Figure(key, _name(key), value, shown(value) if key == "verdict" else value)
     yield Figure("duration", "Duration", result.duration, seconds(result.duration))
     clean = {True: "yes", False: "no"}.get(result.clean, "unknown")
     clean = "yes, but the service is not as before" if only_service_differs(result) else clean

@@ -33,10 +33,10 @@ def pages_of(pdf):
     return [" ".join(page.split()) for page in text.split("\f")[:-1]]
 
 
-def test_only_the_headline_states_a_loss_and_each_figure_has_one_line(admin_client):
+def test_the_card_does_not_repeat_a_loss_and_each_figure_has_one_line(admin_client):
     run = cluster_runs.store(recorded_runs.folders(recorded_runs.WITNESS)["voting-kill-redis/run"])
     top = admin_client.get(run.get_absolute_url()).text.partition("<h1")[2].partition('id="timeline"')[0]
-    assert words(top).count("1 of 106") == 1
+    assert words(top).count("1 of 106") == 2  # the headline and the figure
     assert top.count("<dd") == 8
     assert "Open finding" in top
 

@@ -52,7 +52,7 @@ def taking(usual: float, then: float, every: int = 1) -> Callable[[float], Pass]
         (between(6, 6.1), "errors", "1 of 100 requests failed while shop was paused"),
         (between(5, 7), "errors", "Users got errors for 2.01 s"),
         (between(10.5, 12), "errors", "Users got errors for 1.50 s"),
-        (between(20, 26, TIMEOUT), "down", "Users waited more than 5 s over a span of 6.01 s while"),
+        (between(20, 26, TIMEOUT), "down", "60 of 111 requests timed out while"),
     ],
 )
 def test_the_impact_ignores_noise_and_a_passed_run_names_it(
@@ -158,7 +158,8 @@ def test_lost_writes_come_before_users_with_a_plain_proof_and_the_setting(tmp_pa
 
 def test_errors_from_the_injection_on_last_as_long_as_the_recovery_time(tmp_path: Path) -> None:
     result = recorded("down", tmp_path)
-    assert result.headline == "Users waited more than 1 s over a span of 13.2 s while cache was cut off"
+    assert result.headline == "124 of 132 requests timed out while cache was cut off"
+    assert result.users.failures_lasted == result.user_recovery.time_to_recover_from_injected
     assert result.user_recovery.in_words == "13.2 s"
 
 

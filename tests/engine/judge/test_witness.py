@@ -22,7 +22,7 @@ HEADLINES = {
     "pretix-kill-celery-worker": "1 of 62 invitations was never mailed when celery-worker was killed",
     "pretix-kill-postgres": "Users got errors for 16.0 s when postgres was killed",
     "pretix-slow-nginx-to-pretix": "Requests took 250 times as long while calls to pretix were delayed",
-    "voting-cut-nginx": "Users waited more than 5 s over a span of 10.1 s while nginx was cut off, no lost writes",
+    "voting-cut-nginx": "26 of 51 requests timed out while nginx was cut off, no lost writes",
     "voting-cut-vote-to-redis": "2 votes were stored twice while calls to redis were cut off",
     "voting-cut-worker-to-redis": "1 of 129 votes was lost while calls to redis were cut off",
     "voting-data-redis": "826 of 1,525 acknowledged writes lost when redis was killed",
@@ -30,7 +30,7 @@ HEADLINES = {
     "voting-kill-db": "result crashed, and has not come back",
     "voting-kill-redis": "1 of 106 votes was lost when redis was killed",
     "voting-slow-redis": "Requests took 390 times as long while redis was slowed down",
-    "voting-slow-vote": "Users waited more than 5 s over a span of 7.82 s while vote was slowed down",
+    "voting-slow-vote": "29 of 101 requests timed out while vote was slowed down",
 }
 
 
