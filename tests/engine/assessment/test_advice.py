@@ -11,6 +11,7 @@ from engine.assessment._advice import Advice, Change, Store
 from engine.assessment._runs import findings_of
 from engine.assessment._runs.remedies import for_run
 from engine.judge.result import Result
+from engine.verdict import Judgement, Verdict
 from tests.support.records import results
 from tests.support.records.ordinary_runs import record
 
@@ -158,7 +159,9 @@ def outage(fault_name, line=""):
     }
     users = replace(run.result.users, p99_wait=3.0, timed_out=0)
     changed = replace(run.result, impact="down", faults=(fault,), users=users, measurements={"logs": [row]})
-    return replace(run, result=changed)
+    limits = [each for each in changed.expectations if "recover" not in each.name]
+    missed = Judgement("impact", Verdict.VIOLATED, "Users got errors")
+    return replace(run, result=replace(changed, expectations=(missed, *limits)))
 
 
 def test_an_outage_within_its_limit_is_neither_a_slow_recovery_nor_a_reason_for_a_timeout():
