@@ -76,13 +76,17 @@ class Burst:
             await asyncio.sleep(INTERVAL - (now_ns() - began) / NS)  # limits the rate
 
     async def _keep_sampling(self) -> None:
+        """Reading takes at most half of the time."""
+        took = 0.0
         while self._is_on:
             ended_before = self._ended
-            await asyncio.sleep(INTERVAL)  # nothing announces an effect
+            await asyncio.sleep(max(INTERVAL, took))  # nothing announces an effect
+            began = now_ns()
             with suppress(Failure, OSError):  # without a sample, the run proves less
                 await asyncio.wait_for(self._read_effects(), READ_TIMEOUT)
                 with self._file.open("ab") as file:
                     file.write(orjson.dumps(self._sample(self._sent - ended_before)) + b"\n")
+            took = (now_ns() - began) / NS
 
     async def _read_effects(self) -> None:
         for name, backlog in self._backlogs.items():

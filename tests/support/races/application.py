@@ -60,7 +60,7 @@ def _with_worker(defect: str, folder: Path) -> list[Json]:
     _start(folder, "web", *_program(folder), "front", store, web)
     _start(folder, "worker", *_program(folder), defect, store)
     worker = {"name": "worker", "driver": {"process": {"match": f"{folder}/programs.py {defect}"}}}
-    effect = {"name": "stored", "service": db, "redis": "smembers orders", "times": "at-least-once"}
+    effect = {"name": "stored", "service": db, "redis": "keys {prefix}*", "times": "at-least-once"}
     front = {"kind": "http", "depends_on": [db], "journeys": [JOURNEY | {"effects": [effect]}]}
     return [
         {"name": db, "kind": "redis", "nodes": [_listening("db", store)]},

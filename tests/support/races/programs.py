@@ -22,7 +22,7 @@ QUEUE, FIXED = Path("queue"), Path("fixed")
 def ask_store(command: str) -> None:
     with socket.create_connection(("127.0.0.1", int(sys.argv[2])), timeout=2) as store:
         store.sendall(f"{command}\r\n".encode())
-        if store.recv(100)[:1] not in (b"+", b":"):
+        if store.recv(100)[:1] != b"+":
             raise ConnectionError("the store refused the command")
 
 
@@ -71,21 +71,21 @@ def acknowledge_early(job: Path) -> None:
     """The defect: a kill during the work loses the job."""
     job.unlink()
     work()
-    ask_store(f"SADD orders {job.name}")
+    ask_store(f"SET {job.name} 1")
 
 
 def drop_on_error(job: Path) -> None:
     """The defect: a job that meets an outage of the store is never tried again."""
     work()
     with suppress(OSError):
-        ask_store(f"SADD orders {job.name}")
+        ask_store(f"SET {job.name} 1")
     job.unlink()
 
 
 def acknowledge_when_stored(job: Path) -> None:
     work()
     with suppress(OSError):
-        ask_store(f"SADD orders {job.name}")
+        ask_store(f"SET {job.name} 1")
         job.unlink()
 
 
