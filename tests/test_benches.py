@@ -43,6 +43,7 @@ def test_no_two_benchmarks_have_one_name() -> None:
     assert [name for name in benchmarks() if names.count(name) > 1] == []
 
 
+@pytest.mark.slow
 def test_every_bench_can_be_imported_and_loads_no_module_under_its_short_name() -> None:
     """In a process of its own, since some change the environment or Django's settings."""
     names = [

@@ -45,6 +45,7 @@ def unread(*arguments: str | Path) -> tuple[int, str]:
     return done.returncode, done.stderr.decode()
 
 
+@pytest.mark.slow
 def test_a_dry_run_ends_quietly(file: Path) -> None:
     status, said = unread("assess", file, "--dry-run")
     assert (status, [line for line in said.splitlines() if not line.startswith("note: ")]) == (
@@ -53,12 +54,14 @@ def test_a_dry_run_ends_quietly(file: Path) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("unbuffered", ["", "1"])
 def test_output_without_a_flush_ends_quietly(unbuffered: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONUNBUFFERED", unbuffered)
     assert unread("resume") == (SIGPIPE_STATUS, "")
 
 
+@pytest.mark.slow
 def test_an_assessment_starts_no_run(file: Path) -> None:
     assert unread("assess", file)[0] == SIGPIPE_STATUS
     assert not (file.parent / "runs").exists()

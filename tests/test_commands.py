@@ -82,6 +82,7 @@ def everywhere(*names: str) -> list[str]:
     return sorted(f"{folder}/test_{name}" for folder in ("whole", "engine") for name in names)
 
 
+@pytest.mark.slow
 def test_each_test_belongs_to_one_command(project: Path) -> None:
     assert make(project, "_rules") == ["tests/test_rule", "promises/test_rule"]
     assert sorted(make(project, "test")) == everywhere("plain", "browser")
@@ -90,20 +91,24 @@ def test_each_test_belongs_to_one_command(project: Path) -> None:
     assert sorted(make(project, "test-systems")) == everywhere("systems", "timing", "both")
 
 
+@pytest.mark.slow
 def test_fast_needs_no_browser(project: Path) -> None:
     assert sorted(make(project, "test", "FAST=1")) == everywhere("plain")
     assert (project / "installed").read_text().split() == ["redis-server"]
 
 
+@pytest.mark.slow
 def test_given_tests_run_whatever_their_marks(project: Path) -> None:
     given = "TESTS=tests/whole/test_whole.py::test_both"
     assert make(project, "test", given) == ["whole/test_both"]
 
 
+@pytest.mark.slow
 def test_timing_and_whole_boards_come_after_the_other_systems(project: Path) -> None:
     assert make(project, "test-systems") == [test for phase in PHASES for test in phase]
 
 
+@pytest.mark.slow
 def test_the_hosted_workflow_runs_each_phase_alone(project: Path) -> None:
     workflow = yaml.safe_load((ROOT / ".github/workflows/test.yml").read_text())
     names = workflow["jobs"]["systems"]["strategy"]["matrix"]["phase"]
@@ -126,6 +131,7 @@ def test_the_table_of_packages_is_installed_by_section_until_one_fails(project: 
         assert (done.returncode, done.stdout.splitlines()) == (status, ["--together|deb-a|last|", *called])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failing", range(len(PHASES)))
 def test_a_failed_phase_ends_the_tests_of_systems(project: Path, failing: int) -> None:
     (project / "failing").write_text(PHASES[failing][0])

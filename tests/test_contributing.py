@@ -155,6 +155,7 @@ async def test_the_probe_tells_an_ssh_server_from_another(
     assert not (await probe.session(server).look()).ok
 
 
+@pytest.mark.slow
 def test_the_system_starts_and_is_a_service(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     system = build(plug_in(monkeypatch, systems.REGISTRY, "files"), {"nodes": 2})
     cluster = Cluster(system, tmp_path)

@@ -60,6 +60,7 @@ def test_the_docs_are_built_with_the_same_sphinx_in_a_checkout_and_for_a_wheel()
         assert wanted.name == "hatchling" or version(pinned[wanted.name]) in wanted.specifier
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("python", ["3.11", "3.12", "3.13"])
 def test_indirect_packages_are_pinned_and_sphinx_is_none_of_them(python: str) -> None:
     pinned = pins("requirements.txt")

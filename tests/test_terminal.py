@@ -32,6 +32,7 @@ def printed(text: str) -> str:
     return output_of("-c", f"from engine import _terminal; _terminal.protect(); print({text!a}, end='')")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [ENGINE, INSTALLED], ids=["engine", "installed"])
 def test_a_command_escapes_what_it_quotes_from_a_file(tmp_path: Path, program: tuple[str, ...]) -> None:
     (file := tmp_path / "experiment.json").write_text(json.dumps({TEXT: 1}))
@@ -42,12 +43,14 @@ def test_lines_and_tabs_stay_and_raw_bytes_do_not() -> None:
     assert printed("a\tb\r\nc\n\udc9b") == "a\tb\r\nc\n\\udc9b"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [TEXT, "a\u202eb"], ids=["controls", "direction"])
 def test_printed_json_and_yaml_keep_their_values(text: str) -> None:
     assert json.loads(printed(json.dumps([text], ensure_ascii=False))) == [text]
     assert document.load(printed(document.dump([text])))[0] == [text]
 
 
+@pytest.mark.slow
 def test_django_keeps_its_colors_around_escaped_text(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("DJANGO_COLORS", "error=red")
     screen, terminal = pty.openpty()
@@ -102,11 +105,13 @@ def status_lines(reader: int, writer: int) -> bytes:
     return shown
 
 
+@pytest.mark.slow
 def test_a_log_gets_a_line_after_each_silence() -> None:
     lines = [line.strip().partition(" (")[0] for line in status_lines(*os.pipe()).decode().splitlines()]
     assert list(dict.fromkeys(lines)) == ["Planning", "Fault active: pause \\u001b[31mdb", "a finding"]
 
 
+@pytest.mark.slow
 def test_on_a_terminal_other_output_replaces_the_status() -> None:
     shown = status_lines(*pty.openpty()).decode()
     assert [line.rpartition("\r\x1b[K")[2] for line in shown.split("\r\n")] == ["a finding", ""]

@@ -19,6 +19,7 @@ OF_THE_SYSTEM = tuple(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("given", [ASCII, {"PYTHONIOENCODING": "latin-1"}])
 def test_arguments_files_and_output_of_a_command_are_utf8(tmp_path: Path, given: dict[str, str]) -> None:
     (file := tmp_path / f"{NAME}.yaml").write_text(f"{NAME}: 1\n", encoding="utf-8")
@@ -36,6 +37,7 @@ def test_arguments_files_and_output_of_a_command_are_utf8(tmp_path: Path, given:
     assert (done.returncode, NAME in done.stderr.decode()) == (3, True)
 
 
+@pytest.mark.slow
 def test_the_processes_of_a_command_inherit_the_mode() -> None:
     child = "import subprocess, sys; subprocess.run([sys.executable, '-c', 'print(chr(252))'])"
     code = f"from engine import utf8_mode; utf8_mode.ensure(); {child}"
@@ -57,6 +59,7 @@ def depends_on_locale(call: ast.Call) -> bool:
     return name in ("open", "os.fdopen") and not any("b" in mode for mode in modes)
 
 
+@pytest.mark.slow
 def test_text_files_are_opened_with_an_encoding() -> None:
     """The engine is also a library, in processes without UTF-8 mode."""
     files = (path for folder in ("engine", "apps", "chaosboard") for path in (ROOT / folder).rglob("*.py"))

@@ -92,6 +92,7 @@ def post(client, route, document):
     return client.post(f"/api/v1/{route}", document, "application/json")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", FIELDS)
 def test_the_answer_does_not_depend_on_the_file(client, shop, files, field):
     client.force_login(factories.user("owner"), "django.contrib.auth.backends.ModelBackend")
@@ -101,6 +102,7 @@ def test_the_answer_does_not_depend_on_the_file(client, shop, files, field):
     assert ("needs the right" in min(answers)) == (field in NEED_THE_RIGHT), answers
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", FIELDS)
 def test_an_odd_path_causes_no_server_error(admin_client, shop, files, field, settings):
     paths = ["~no-such-user/a", "~a\0b", "/a\0b", "/" + "a" * 300]

@@ -226,6 +226,7 @@ def test_a_form_without_its_token_gets_a_page_with_the_remedy() -> None:
     assert "Reload and try again" in Client(enforce_csrf_checks=True).post("/login/").text
 
 
+@pytest.mark.slow
 @pytest.mark.django_db(transaction=True)
 @pytest.mark.parametrize(
     ("caller", "origin", "admitted"),

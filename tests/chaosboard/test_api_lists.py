@@ -40,6 +40,7 @@ def get(client: Client, path: str) -> Any:
     return json.loads(client.get(f"/api/v1/{path}").getvalue())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", [lists.BATCH, 40])
 def test_a_list_goes_past_the_hundred_rows_of_a_page(batch: int, admin_client, monkeypatch) -> None:
     monkeypatch.setattr(lists, "BATCH", batch)

@@ -128,6 +128,7 @@ async def test_a_forwarded_address_counts_only_from_a_configured_proxy(monkeypat
     assert seen == ["127.0.0.1", "10.9.8.7"]
 
 
+@pytest.mark.slow
 def test_cookies_under_https_belong_to_this_host_alone() -> None:
     code = "from chaosboard import settings as s; print(s.SESSION_COOKIE_NAME, s.CSRF_COOKIE_NAME, s.SESSION_COOKIE_SECURE)"
     environ = {**os.environ, "CHAOSBOARD_HTTPS": "1"}

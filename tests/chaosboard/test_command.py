@@ -37,6 +37,7 @@ def halted_in(home: Path) -> list[str]:
     return [str(file.parent.relative_to(home)) for file in home.rglob("halt*") if file.suffix != ".spare"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("data", "state"), [("", ".local/share"), ("relative", ".local/share"), ("{home}/data", "data")]
 )

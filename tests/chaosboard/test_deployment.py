@@ -53,6 +53,7 @@ def test_the_documented_steps_lead_to_a_whole_board_behind_tls() -> None:
     assert done.stdout.endswith("one web process may die\n"), done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_part_without_redis_is_refused_in_words(tmp_path: Path) -> None:
     refused = Deployment(tmp_path, f"sqlite:///{tmp_path}/db", "").manage("part", "web")
     assert refused.returncode == 1

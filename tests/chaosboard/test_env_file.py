@@ -100,6 +100,7 @@ def test_a_damaged_file_gives_settings_or_problems() -> None:
         assert all(problem.startswith("line ") for problem in problems)
 
 
+@pytest.mark.slow
 def test_a_wrong_line_stops_the_board_but_no_rollback(tmp_path: Path) -> None:
     (file := tmp_path / ".env").write_text(f"CHAOSBOARD_STATE={tmp_path}/state # ours\nDEBUG yes\n")
     kept = {name: value for name, value in os.environ.items() if name != "CHAOSBOARD_STATE"}

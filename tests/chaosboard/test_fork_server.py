@@ -124,6 +124,7 @@ def test_the_forks_begin_with_the_modules_that_all_need_and_no_other_heavy_one(s
     assert {*json.loads(done.stdout.splitlines()[0])} >= OF_THE_FORKS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "module", ["chaosboard.supervisor.__main__", "engine.undo.warden", "engine.proxy.server"]
 )
@@ -139,6 +140,7 @@ def test_all_parts_that_need_django_are_forks() -> None:
     assert [part.name for part in parts.board(Path(), "", 0) if not part.forked] == ["warden"]
 
 
+@pytest.mark.slow
 def test_a_server_that_cannot_load_forks_nothing(tmp_path: Path) -> None:
     server, works = started(tmp_path, TIME_ZONE="Nowhere")
     assert not works
@@ -146,6 +148,7 @@ def test_a_server_that_cannot_load_forks_nothing(tmp_path: Path) -> None:
     assert processes.marked(tmp_path) == []
 
 
+@pytest.mark.slow
 def test_parts_outlive_a_server_that_hangs_and_then_start_without_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -164,6 +167,7 @@ def test_parts_outlive_a_server_that_hangs_and_then_start_without_it(
         processes.stop(processes.marked(tmp_path), grace=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compiled", [False, True])
 def test_bytecode_that_the_libraries_lack_and_python_may_not_write_is_kept_in_the_state_directory(
     tmp_path: Path, compiled: bool

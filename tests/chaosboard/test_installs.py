@@ -53,6 +53,7 @@ def experiment_on_pods() -> Experiment:
     return factories.experiment(service, faults=[{"at": "0s", "for": "1s", "kill": {"nodes": ["one"]}}])
 
 
+@pytest.mark.slow
 def test_pages_and_validations_install_nothing_and_say_that_the_run_will(
     installs: list[str], admin_client: Client
 ) -> None:
@@ -79,6 +80,7 @@ def test_discovery_installs_only_with_its_button(installs: list[str], admin_clie
     assert "The installation failed: no space left. Run `" in page.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("action", ["test connection", "add service", "run"])
 @pytest.mark.django_db(transaction=True)
 def test_an_action_installs_its_clients(installs: list[str], admin_client: Client, action: str) -> None:

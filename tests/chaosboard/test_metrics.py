@@ -51,6 +51,7 @@ def test_a_firing_alert_aborts_the_run_of_its_service(admin_client: Client) -> N
     assert run.stop_reason == "aborted by alert TooManyErrors"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("began", "aborts"),
     [

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import psutil
+import pytest
 from celery import Celery
 
 from chaosboard import processes
@@ -32,6 +33,7 @@ def wait(folder):
 """
 
 
+@pytest.mark.slow
 def test_it_has_a_process_for_each_of_four_runs_at_once_and_none_when_it_is_idle(tmp_path: Path) -> None:
     redis, url = parts.bundled_redis(tmp_path)
     keeper = Keeper(redis, tmp_path, ROOT, {}, print)

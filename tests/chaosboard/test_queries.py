@@ -30,6 +30,7 @@ def queries(client: Client) -> dict[str, int]:
     return counts
 
 
+@pytest.mark.slow
 def test_no_page_and_no_list_asks_more_often_where_there_are_more_rows(
     admin_client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

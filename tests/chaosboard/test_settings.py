@@ -56,6 +56,7 @@ def test_the_settings_are_documented_as_they_are_read() -> None:
     assert documented == read - NOT_SET_BY_PEOPLE - OF_ASSISTANTS | {"HOST", "PORT"}
 
 
+@pytest.mark.slow
 def test_the_settings_of_a_deployment_are_documented_and_pass_djangos_checks(tmp_path: Path) -> None:
     example = (ROOT / "deploy" / "chaosboard.env").read_text()
     given = dict(re.findall(r"^([A-Z_]+)=(.*)$", example, re.MULTILINE))
@@ -68,6 +69,7 @@ def test_the_settings_of_a_deployment_are_documented_and_pass_djangos_checks(tmp
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command[-1])
 @pytest.mark.parametrize(
     ("name", "value", "sentence"),

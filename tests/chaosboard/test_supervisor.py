@@ -70,6 +70,7 @@ def test_a_part_that_dies_is_started_again_and_a_line_says_so(state: Path) -> No
     assert stage.keeper.process.pid != first
 
 
+@pytest.mark.slow
 def test_after_five_quick_deaths_it_gives_up_with_the_last_words_of_the_part(state: Path) -> None:
     stage = Stage(state, BROKEN)
     with pytest.raises(GivenUp, match="oven ended with status 1, 5 times in a row") as given_up:
@@ -77,6 +78,7 @@ def test_after_five_quick_deaths_it_gives_up_with_the_last_words_of_the_part(sta
     assert "the oven is cold" in str(given_up.value)
 
 
+@pytest.mark.slow
 def test_deaths_after_a_long_life_do_not_add_up(state: Path) -> None:
     stage = Stage(state, SLEEPER)
     for _ in range(6):

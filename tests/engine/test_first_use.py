@@ -135,6 +135,7 @@ def checkout(tmp_path: Path, engine: Path) -> Checkout:
     return Checkout(tmp_path, engine)
 
 
+@pytest.mark.slow
 def test_two_first_uses_at_once_install_the_pinned_versions_and_later_ones_nothing(
     checkout: Checkout,
 ) -> None:
@@ -145,6 +146,7 @@ def test_two_first_uses_at_once_install_the_pinned_versions_and_later_ones_nothi
     assert checkout.run() == "works with 1.0 1.0\n"
 
 
+@pytest.mark.slow
 def test_the_start_installs_no_extra_but_updates_those_that_are_there(checkout: Checkout) -> None:
     checkout.run("-m", "engine._venv")
     assert checkout.installed() == {"base-1.0"}
@@ -155,6 +157,7 @@ def test_the_start_installs_no_extra_but_updates_those_that_are_there(checkout: 
     assert checkout.installed() == {"base-2.0", "playwright-2.0", "helper-2.0"}
 
 
+@pytest.mark.slow
 def test_an_install_that_was_killed_is_finished_and_a_part_tells_the_supervisor(checkout: Checkout) -> None:
     (checkout.packages / "playwright.py").touch()
     (checkout.venv / ".installing-playwright").touch()
@@ -166,6 +169,7 @@ def test_an_install_that_was_killed_is_finished_and_a_part_tells_the_supervisor(
     )
 
 
+@pytest.mark.slow
 def test_without_a_network_one_attempt_names_the_cause_and_the_remedy(checkout: Checkout) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -177,6 +181,7 @@ def test_without_a_network_one_attempt_names_the_cause_and_the_remedy(checkout: 
     assert not list(checkout.venv.glob(".installing-*"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "cause", ["CHAOSBOARD_FETCH is off", "can't write to", "only into the .venv", "has no version"]
 )
@@ -197,6 +202,7 @@ def test_where_it_may_not_install_it_names_the_cause_and_the_remedy(checkout: Ch
     assert not checkout.installed()
 
 
+@pytest.mark.slow
 def test_an_index_that_hangs_ends_the_install_with_its_remedy_and_leaves_no_process(
     checkout: Checkout,
 ) -> None:
@@ -211,6 +217,7 @@ def test_an_index_that_hangs_ends_the_install_with_its_remedy_and_leaves_no_proc
     assert not [*checkout.venv.glob(".installing-*"), *scratch.iterdir(), *checkout.installed()]
 
 
+@pytest.mark.slow
 def test_an_install_that_is_stopped_halfway_leaves_only_whole_packages(checkout: Checkout) -> None:
     (checkout.packages / "stall.pth").write_text("import stall\n")
     (hook := checkout.packages / "stall.py").write_text(STALL)
@@ -226,6 +233,7 @@ def test_an_install_that_is_stopped_halfway_leaves_only_whole_packages(checkout:
     assert checkout.run().endswith("works with 1.0 1.0\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "fault", "client"),
     [
@@ -247,6 +255,7 @@ def test_a_dry_run_installs_nothing_and_says_that_the_run_will(
     assert f"The run will install the {client} client." in said
 
 
+@pytest.mark.slow
 def test_a_command_installs_the_client_that_it_meets(checkout: Checkout) -> None:
     checkout.lend_packages()
     (checkout.root / "kubeconfig").touch()

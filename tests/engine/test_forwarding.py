@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from engine import ROOT
 
 PROGRAM = """
@@ -58,6 +60,7 @@ def python(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
     return done
 
 
+@pytest.mark.slow
 def test_a_program_of_the_first_release_runs_and_is_warned_at_its_own_lines(tmp_path: Path) -> None:
     warned = python("-c", PROGRAM, tmp_path).stderr.splitlines()
     assert "<string>:4: DeprecationWarning: engine.runner is deprecated. Use engine.run.runner." in warned
@@ -70,15 +73,18 @@ def test_a_program_of_the_first_release_runs_and_is_warned_at_its_own_lines(tmp_
     )
 
 
+@pytest.mark.slow
 def test_the_engine_calls_a_method_that_a_plug_in_overrides_by_its_earlier_name() -> None:
     assert python("-c", PLUG_IN).stdout == "2 1\n"
 
 
+@pytest.mark.slow
 def test_a_moved_module_runs_as_a_program() -> None:
     assert "{warden,proxy}" in python("-m", "engine.part", "--help").stdout
     assert "another host" in python("-m", "engine.far", "--help").stdout
 
 
+@pytest.mark.slow
 def test_the_engine_itself_uses_no_earlier_name() -> None:
     python("-c", TODAY)
 

@@ -11,6 +11,7 @@ from apps.accounts.models import Token
 pytestmark = pytest.mark.django_db
 
 
+@pytest.mark.slow
 def test_the_first_administrator_is_made_once_and_the_password_works(capsys, client):
     call_command("ensure_admin")
     line = capsys.readouterr().out

@@ -31,6 +31,7 @@ def choose(client: Client, link: str, password: str = PASSWORD) -> Any:
     return client.post(address, {"new_password1": password, "new_password2": password})
 
 
+@pytest.mark.slow
 def test_who_is_invited_chooses_a_password_and_is_signed_in(admin_client: Client, client: Client) -> None:
     form = {"username": "eva", "email": "eva@example.org", "role": "operator"}
     link = link_in(admin_client.post("/people/", form))

@@ -29,6 +29,7 @@ def offered(page: str, address: str) -> set[tuple[str, str]]:
     return {("POST", form[1] if form else address) for form in forms} | {("GET", link) for link in links}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", [Role.VIEWER, Role.OPERATOR])
 def test_pages_offer_nothing_that_would_be_refused(role: Role, client: Client) -> None:
     large_board.fill(1, 8, live=1)

@@ -177,6 +177,7 @@ def test_a_provider_that_fails_is_named(client: Client, settings: Any) -> None:
     assert "does not answer" in client.get("/login/sso/", follow=True).content.decode()
 
 
+@pytest.mark.slow
 def test_wrong_settings_are_named_at_start(settings: Any) -> None:
     assert single_sign_on_is_complete() == []
     settings.OIDC_ISSUER, settings.OIDC_CLIENT_ID = "http://id.example.org", ""

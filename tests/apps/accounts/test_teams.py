@@ -68,6 +68,7 @@ def test_a_role_can_differ_by_environment(admin_client: Client) -> None:
     assert list(Run.objects.values_list("version__experiment", flat=True)) == [staging.pk]
 
 
+@pytest.mark.slow
 def test_the_team_is_chosen_only_where_there_are_several(admin_client: Client) -> None:
     assert 'name="team"' not in admin_client.get("/services/add/").content.decode()
     red, blue = (teams.save(name) for name in ("red", "blue"))
@@ -86,6 +87,7 @@ def test_the_team_is_chosen_only_where_there_are_several(admin_client: Client) -
     assert "A service that you may not change has the address of a node" in taken.json()["error"]
 
 
+@pytest.mark.slow
 def test_a_route_and_a_status_page_have_a_team_where_there_are_several(admin_client: Client) -> None:
     target = factories.target()
     route = {"name": "pager", "url": "json://127.0.0.1/", "severity": 2, "timezone": "UTC", "enabled": "on"}

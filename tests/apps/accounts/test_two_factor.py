@@ -92,6 +92,7 @@ def test_guessing_codes_is_locked_out(client: Client, eva: User, settings: Any) 
     assert sign_in(client).status_code == 429
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "role"), [("all", "viewer"), ("administrators", "administrator")])
 def test_nothing_else_opens_until_a_required_factor_is_added(
     client: Client, settings: Any, rule: str, role: str

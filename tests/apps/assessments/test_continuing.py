@@ -32,6 +32,7 @@ def faults(steps) -> Counter:
     return Counter((step.whole, name) for step in steps for name in step.asked)
 
 
+@pytest.mark.slow
 def test_it_runs_each_remaining_fault_once_in_the_same_assessment(admin_client, shop) -> None:
     assessment = perform(services.begin(shop, QUICK, by="ada"))
     page, before = assessment.get_absolute_url(), assessment.attempts.count()
@@ -53,6 +54,7 @@ def test_it_runs_each_remaining_fault_once_in_the_same_assessment(admin_client, 
     assert "Continue with" not in again
 
 
+@pytest.mark.slow
 def test_a_plan_of_the_last_release_continues_with_the_steps_that_had_no_time(shop) -> None:
     assessment = services.begin(shop, QUICK, by="ada")
     stored = {key: part for key, part in assessment.plan.items() if key != "full"}
@@ -63,6 +65,7 @@ def test_a_plan_of_the_last_release_continues_with_the_steps_that_had_no_time(sh
     assert perform(assessment).steps_done == assessment.steps
 
 
+@pytest.mark.slow
 def test_the_first_approval_does_not_cover_the_remaining_steps(admin_client, shop) -> None:
     Environment.objects.update(confirmation="approval")
     shop.environment.refresh_from_db()
@@ -79,6 +82,7 @@ def test_the_first_approval_does_not_cover_the_remaining_steps(admin_client, sho
     assert services.current_run(assessment)
 
 
+@pytest.mark.slow
 def test_a_canceled_request_to_continue_keeps_the_result(admin_client, shop) -> None:
     assessment = perform(services.begin(shop, CACHE_DOWN, by="ada"))
     result = Assessment.objects.values("state", "verdict", "plan", "report", "options", "finished_at")
@@ -91,6 +95,7 @@ def test_a_canceled_request_to_continue_keeps_the_result(admin_client, shop) -> 
     assert assessment.approval.state != "asked"
 
 
+@pytest.mark.slow
 def test_it_does_not_repeat_the_faults_of_deleted_runs(shop) -> None:
     assessment = perform(services.begin(shop, QUICK, by="ada"))
     assessment.attempts.first().run.delete()
@@ -98,6 +103,7 @@ def test_it_does_not_repeat_the_faults_of_deleted_runs(shop) -> None:
         services.run_remaining(assessment, "ada")
 
 
+@pytest.mark.slow
 def test_a_refusal_leaves_the_assessment_as_it_was(shop) -> None:
     assessment = perform(services.begin(shop, CACHE_DOWN, by="ada"))
     before = Assessment.objects.values().get()
@@ -109,6 +115,7 @@ def test_a_refusal_leaves_the_assessment_as_it_was(shop) -> None:
     assert Assessment.objects.values().get(pk=assessment.pk) == before
 
 
+@pytest.mark.slow
 def test_the_remaining_steps_need_a_role_for_each_of_their_services(shop) -> None:
     blue, red = Team.objects.create(name="blue"), Team.objects.create(name="red")
     Target.objects.update(team=blue)

@@ -40,6 +40,7 @@ def state_of(assessment: Assessment) -> tuple[str, str]:
     return assessment.state, assessment.reason
 
 
+@pytest.mark.slow
 def test_it_runs_its_plan_and_floods_nothing(shop: Target, admin_client: Client) -> None:
     plan = services.preview(shop, by="ada")
     assert not Assessment.objects.exists()
@@ -84,6 +85,7 @@ def test_the_board_ticks_on_between_two_runs(shop: Target) -> None:
     assert not tasks._is_busy()
 
 
+@pytest.mark.slow
 def test_a_stop_ends_its_run_and_a_resume_keeps_what_was_answered(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), runs=1)
     with pytest.raises(Refused, match=f"Assessment {assessment.pk} of shop is still active"):
@@ -114,6 +116,7 @@ def test_a_run_that_lost_its_worker_is_repeated_but_one_that_a_person_aborted_st
     assert state_of(assessment) == ("stopped", f"Run {again.pk} was stopped: Not started: aborted by bob")
 
 
+@pytest.mark.slow
 def test_a_halt_stops_it_even_if_it_is_lifted_before_the_next_tick(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     assert assessment.state == "waiting"
@@ -125,6 +128,7 @@ def test_a_halt_stops_it_even_if_it_is_lifted_before_the_next_tick(shop: Target)
     assert state_of(assessment) == ("stopped", "Halted by bob: “checkout is failing”")
 
 
+@pytest.mark.slow
 def test_it_waits_for_a_broken_application_until_a_check_passes(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     assert state_of(assessment) == (
@@ -146,6 +150,7 @@ def test_it_waits_for_a_broken_application_until_a_check_passes(shop: Target) ->
     assert waiting.title == "Assessment waits: shop"
 
 
+@pytest.mark.slow
 def test_the_call_for_a_restart_goes_as_soon_as_a_check_gets_answers(
     shop: Target, admin_client: Client
 ) -> None:
@@ -161,6 +166,7 @@ def test_the_call_for_a_restart_goes_as_soon_as_a_check_gets_answers(
     assert (state_of(assessment), Notice.objects.count()) == (waiting, 1)
 
 
+@pytest.mark.slow
 def test_it_does_not_wait_for_ever(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     let_pass(minutes=31)
@@ -169,6 +175,7 @@ def test_it_does_not_wait_for_ever(shop: Target) -> None:
     assert "Restart shop. Stopped after 30" in assessment.reason
 
 
+@pytest.mark.slow
 def test_a_restart_is_made_only_where_a_person_asks_for_it(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     assert services.restartable(assessment) == ["shop"]
@@ -201,6 +208,7 @@ def test_no_run_begins_beside_another_one_on_the_application(shop: Target) -> No
     assert (state_of(assessment), len(steps(assessment))) == (("running", ""), 1)
 
 
+@pytest.mark.slow
 def test_no_fault_hits_a_service_that_has_taken_a_planned_name(shop: Target) -> None:
     assessment = services.begin(shop, DOWN, by="ada")
     Target.objects.filter(name="db").update(name="old-db")
@@ -223,6 +231,7 @@ def test_a_defect_ends_the_assessment_and_not_the_tick(shop: Target, monkeypatch
     )
 
 
+@pytest.mark.slow
 def test_a_lower_load_runs_under_the_same_plan_and_is_shown(shop: Target, admin_client: Client) -> None:
     assessment = services.begin(shop, by="ada", options=DOWN)
     end(current(assessment), Result(started=False, own_load=OwnLoad(capacity=2.5)))

@@ -121,6 +121,7 @@ def test_own_frames_stand_out_and_no_line_is_lost(text: str, own: list[int]) -> 
     assert [i for i, (kind, _) in enumerate(lines) if kind == "own"] == own
 
 
+@pytest.mark.slow
 def test_no_service_that_was_assessed_is_called_not_tested(admin_client: Client, shop: Target) -> None:
     other = factories.target("other")
     perform(services.begin(shop, Options(only=("down",)), by="ada"), HARD)

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import pytest
 from django.utils.html import strip_tags
 
 from apps.assessments import pages_charts, services
@@ -15,6 +16,7 @@ from tests.support.rows.stored_assessments import perform
 HANGS = Taken(33.0, ["browse", "order"], waiting=32.8)
 
 
+@pytest.mark.slow
 def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, shop) -> None:
     changes = {f"all -> {name}#hanging": HANGS for name in ("db", "cache")}
     assessment = perform(services.begin(shop, Options(only=("hanging",)), by="ada"), changes)

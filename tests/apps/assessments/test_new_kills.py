@@ -39,6 +39,7 @@ def killing(assessment: Assessment | None) -> set[str]:
     return {question for step in services.plan_of(assessment).steps for question, _, _ in step.endings}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_earlier", [False, True])
 def test_a_schedule_leaves_it_out_until_a_person_allows_it(
     shop: Target, upgrade: Upgrade, admin_client: Client, is_earlier: bool
@@ -77,6 +78,7 @@ def test_the_plan_names_what_it_changes(writing_shop: Target, admin_client: Clie
     assert page.text.count("Data that is only in their memory is lost.") == 1
 
 
+@pytest.mark.slow
 def test_a_stored_schedule_locks_no_store_until_a_person_allows_it(
     writing_shop: Target, admin_client: Client
 ) -> None:
@@ -102,6 +104,7 @@ def test_a_stored_schedule_locks_no_store_until_a_person_allows_it(
     assert [change for step in fired(4).steps for change in step.changes] == [("locked", "locks", "cache")]
 
 
+@pytest.mark.slow
 def test_an_approval_and_a_resume_keep_the_plan_that_was_shown(shop: Target, upgrade: Upgrade) -> None:
     Environment.objects.update(confirmation="approval")
     assessment = services.begin(shop, Options(only=("down",)), by="ada")
@@ -114,6 +117,7 @@ def test_an_approval_and_a_resume_keep_the_plan_that_was_shown(shop: Target, upg
     assert set(assessment.attempts.values_list("run__labels__name", flat=True)) == {"reset"}
 
 
+@pytest.mark.slow
 def test_run_again_refuses_a_kill_that_the_finding_did_not_need(shop: Target, upgrade: Upgrade) -> None:
     perform(services.begin(shop, CACHE_DOWN, by="ada"), HARD)
     upgrade()

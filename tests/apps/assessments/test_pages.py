@@ -44,6 +44,7 @@ def text(client: Client, address: str) -> str:
     return html.unescape(client.get(address).content.decode())
 
 
+@pytest.mark.slow
 def test_the_plan_says_what_it_kills_and_starts_only_the_selected_steps(admin_client, entry) -> None:
     address = f"/services/{entry.pk}/assess/"
     assert f'href="{address}">Assess<' in text(admin_client, f"/services/{entry.pk}/")
@@ -71,6 +72,7 @@ def test_the_loads_of_a_tipping_point_are_one_choice_that_kills_nothing() -> Non
     assert (choice.value.splitlines(), choice.killed) == ([step.key for step in loads], "")
 
 
+@pytest.mark.slow
 def test_an_open_page_gets_the_progress_until_more_has_changed(admin_client, entry) -> None:
     assessment = services.begin(entry, Options(only=(CACHE,)), by="ada")
     poll = re.search(r'hx-get="(.*?)"', text(admin_client, assessment.get_absolute_url()))
@@ -83,6 +85,7 @@ def test_an_open_page_gets_the_progress_until_more_has_changed(admin_client, ent
     assert b"hx-get" not in whole.content
 
 
+@pytest.mark.slow
 def test_the_progress_says_what_the_run_does_now(admin_client, entry) -> None:
     assessment = services.begin(entry, Options(only=(CACHE,)), by="ada")
     run, shown = services.current_run(assessment), []
@@ -106,6 +109,7 @@ def test_the_progress_says_what_the_run_does_now(admin_client, entry) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_it_is_stopped_and_resumed_on_its_page(admin_client, entry) -> None:
     page = services.begin(entry, by="ada").get_absolute_url()
     assert b"Stopped by admin" in admin_client.post(f"{page}stop/", follow=True).content
@@ -114,6 +118,7 @@ def test_it_is_stopped_and_resumed_on_its_page(admin_client, entry) -> None:
     assert Assessment.objects.get().state == "running"
 
 
+@pytest.mark.slow
 def test_a_broken_application_asks_for_its_restart(admin_client, entry) -> None:
     assessment = perform(services.begin(entry, by="ada"), BROKEN)
     page = assessment.get_absolute_url()
@@ -146,6 +151,7 @@ def test_a_cell_has_its_result_in_words_with_figures_and_run() -> None:
     assert rows["api", "recommendations"].strength == "hard, marked optional"
 
 
+@pytest.mark.slow
 def test_a_finding_has_the_chart_of_its_own_fault_while_the_run_has_events(admin_client, finding) -> None:
     address = finding.assessment.get_absolute_url()
     assert '<svg class="drawn"' not in text(admin_client, address)
@@ -165,6 +171,7 @@ def test_a_finding_has_the_chart_of_its_own_fault_while_the_run_has_events(admin
     assert '<svg class="drawn"' in text(admin_client, finding.get_absolute_url())
 
 
+@pytest.mark.slow
 def test_open_findings_are_on_the_overview_until_they_are_accepted(admin_client, entry, finding) -> None:
     places = ("/", f"/services/{entry.pk}/", f"/services/{finding.dependency_id}/", "/findings/")
     assert all(finding.shown.text in text(admin_client, place) for place in places)
@@ -178,6 +185,7 @@ def test_open_findings_are_on_the_overview_until_they_are_accepted(admin_client,
     assert finding.shown.text in text(admin_client, "/")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("changes", "heading"), [({}, "Fixed"), (HARD, "Found again")])
 def test_run_again_says_whether_the_finding_is_fixed(admin_client, finding, changes, heading) -> None:
     page = admin_client.post(f"/findings/{finding.pk}/again/").url
@@ -187,6 +195,7 @@ def test_run_again_says_whether_the_finding_is_fixed(admin_client, finding, chan
     assert (">Not fixed<" if changes else "<h2>After</h2>") in text(admin_client, page)
 
 
+@pytest.mark.slow
 def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding) -> None:
     key = "no-reconnect:shop:cache"
     other = replace(finding.shown, kind="no-reconnect", key=key)
@@ -219,6 +228,7 @@ def test_the_chart_of_a_retry_storm_has_its_figure_or_says_what_it_counts(entry,
     assert line.kind == _colors.tones()["cache"]
 
 
+@pytest.mark.slow
 def test_the_matrix_follows_a_verified_fix(admin_client, finding) -> None:
     def cell() -> tuple[str, str, str]:
         tile = admin_client.get(finding.assessment.get_absolute_url()).context["matrix"][0].tiles[0]
@@ -232,6 +242,7 @@ def test_the_matrix_follows_a_verified_fix(admin_client, finding) -> None:
     assert "Continue with" not in text(admin_client, check.get_absolute_url())
 
 
+@pytest.mark.slow
 def test_a_run_leads_back_to_its_assessment(admin_client, finding) -> None:
     for address in (f"/runs/{finding.run_id}/", f"/runs/{finding.run_id}/report/"):
         shown = text(admin_client, address)
@@ -239,6 +250,7 @@ def test_a_run_leads_back_to_its_assessment(admin_client, finding) -> None:
         assert "/start/" not in shown
 
 
+@pytest.mark.slow
 def test_the_map_shows_what_is_marked_until_it_is_measured(entry) -> None:
     def strengths() -> dict[str, str]:
         (own,) = (one for one in service_map.context(QueryDict())["services"] if one["name"] == "shop")
@@ -249,6 +261,7 @@ def test_the_map_shows_what_is_marked_until_it_is_measured(entry) -> None:
     assert strengths() == {"cache": "hard, marked optional", "db": "hard"}
 
 
+@pytest.mark.slow
 def test_the_files_have_the_finding(admin_client, finding) -> None:
     address = f"/assessments/{finding.assessment_id}/report"
     for form in ("json", "junit", "markdown"):

@@ -92,6 +92,7 @@ def verdict(service: Target) -> tuple[str, str]:
     return score.verdict, score.parts[0].told
 
 
+@pytest.mark.slow
 def test_failures_share_one_row_that_a_pass_closes(kill, row, lost, sound) -> None:
     again = ran(kill, lost, trigger="schedule 1")
     assert (finding().run, finding().service, row.key) == (again, kill.target, "lost-writes:cache")
@@ -114,6 +115,7 @@ def test_a_pass_of_the_unchanged_experiment_leaves_nothing_open(kill, row, sound
     assert finding().state == "closed"
 
 
+@pytest.mark.slow
 def test_a_run_that_proves_nothing_closes_nothing(admin_client, kill, row, lost, sound) -> None:
     reasons = {
         "ended early": replace(sound, ending="aborted"),
@@ -130,6 +132,7 @@ def test_a_run_that_proves_nothing_closes_nothing(admin_client, kill, row, lost,
         assert verdict(kill.target)[0] == "violated"
 
 
+@pytest.mark.slow
 def test_verify_fix_shows_its_progress_and_closes_it_everywhere(admin_client, kill, row, lost, sound) -> None:
     page, service, report = (
         row.get_absolute_url(),
@@ -167,6 +170,7 @@ def test_verify_fix_keeps_to_the_guards(admin_client, row) -> None:
     assert Run.objects.count() == 1
 
 
+@pytest.mark.slow
 def test_it_is_open_until_each_experiment_that_showed_it_passes(admin_client, kill, row, lost, sound) -> None:
     other = factories.experiment(kill.target, name="Kill it again", faults=KILL)
     ran(other, lost)
@@ -178,6 +182,7 @@ def test_it_is_open_until_each_experiment_that_showed_it_passes(admin_client, ki
     assert history() == ["new", "fixed"]
 
 
+@pytest.mark.slow
 def test_a_new_analysis_counts_at_the_time_of_its_run(kill, row, lost, sound) -> None:
     def analyzed(run: Run, result: Result) -> tuple[str, Run | None]:
         assert rejudge._replace(Run.objects.get(pk=run.pk), result, "ada")
@@ -213,6 +218,7 @@ def test_it_outlives_its_run_and_its_experiment(admin_client, kill, row) -> None
     assert ("its experiment was deleted" in page, "/report/" in page) == (True, False)
 
 
+@pytest.mark.slow
 def test_it_follows_a_renamed_service(admin_client, row, lost, sound) -> None:
     Target.objects.update(name="store")
     ran(Experiment.objects.get(), replace(lost, target="store"))

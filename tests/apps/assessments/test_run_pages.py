@@ -71,6 +71,7 @@ def test_the_table_and_the_chart_count_calls_as_the_finding_does(
     assert contents.context(storm.run)["report_data"]["events"][0]["data"]["calls"][0]["per_pass"] == 16
 
 
+@pytest.mark.slow
 def test_a_run_has_passed_only_when_its_assessment_is_done(shop: Target, admin_client: Client) -> None:
     perform(services.begin(shop, CACHE_DOWN, by="ada"))
     page = f"/runs/{Run.objects.all()[0].pk}/report/"

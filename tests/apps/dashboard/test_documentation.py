@@ -31,6 +31,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         yield folder
 
 
+@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("built")
 def test_every_page_is_served_with_its_pictures(client: Client) -> None:

@@ -107,6 +107,7 @@ def test_a_service_has_a_score_with_its_parts_on_its_page(admin_client):
     assert (line["name"], line["y"], line["runs"]) == ("orders", [1.5], [run.pk])
 
 
+@pytest.mark.slow
 def test_a_score_counts_the_newest_runs_also_of_those_stored_without_evidence():
     experiment = factories.experiment()
     runs = [

@@ -40,6 +40,7 @@ def rows():
     ]
 
 
+@pytest.mark.slow
 def test_each_objective_stands_beside_the_worst_value_and_its_date(shop, admin_client):
     assert "Objectives" not in words(admin_client)
     Target.objects.filter(name="shop").update(max_downtime=30)
@@ -131,6 +132,7 @@ def met(shop):
     return ran("db", 1, impact="unaffected", lost=0).version.experiment
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["aborted", "halted", "failed"])
 def test_a_run_that_ended_early_gives_a_lower_bound(met, admin_client, ending):
     stopped(met, ending, operations={"acknowledged": 9, "lost": 2})
@@ -142,6 +144,7 @@ def test_a_run_that_ended_early_gives_a_lower_bound(met, admin_client, ending):
     assert not Figures.objects.filter(certainty__isnull=True).exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "run",
     [
@@ -177,6 +180,7 @@ def test_an_aborted_run_on_a_shared_store_counts_for_the_application_that_it_wat
     assert downtimes == {"blog": "Not tested", "shop": "At least 6 s"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "seconds"), [("4h", 14400), ("1m30s", 90), ("1 min 30 s", 90), ("3d", 259200)]
 )

@@ -213,6 +213,7 @@ def test_bad_parameters_fall_back_on_the_page_and_are_refused_by_the_api(admin_c
     assert "from 1 to 90" in admin_client.post("/overview/share/", {"days": "0"}, follow=True).text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("threshold", [1, 100], ids=["with snapshots", "without"])
 def test_the_number_of_queries_does_not_grow(admin_client, monkeypatch, threshold):
     def queries(services):
@@ -250,6 +251,7 @@ def owner(shop):
     return user
 
 
+@pytest.mark.slow
 def test_snapshots_change_no_figure_and_follow_a_new_run(owner, shop, monkeypatch):
     def shown():
         answer = client_of(owner).get("/api/v1/overview").json()
@@ -278,6 +280,7 @@ def link_of(user):
     return OverviewShare.objects.first().get_absolute_url()
 
 
+@pytest.mark.slow
 def test_a_team_its_mail_and_its_link_see_nothing_of_another_team(owner, admin_client):
     assert "Kill vault" in words(admin_client)
     soon, client = timezone.now() + timedelta(hours=1), client_of(owner)
@@ -296,6 +299,7 @@ def test_a_team_its_mail_and_its_link_see_nothing_of_another_team(owner, admin_c
     assert answer["applications"][0]["defects"] == 2
 
 
+@pytest.mark.slow
 def test_a_link_follows_the_rights_of_its_maker(owner):
     blue, red = Team.objects.order_by("name")
     teams.set_role(owner, Role.OWNER, red)
@@ -307,6 +311,7 @@ def test_a_link_follows_the_rights_of_its_maker(owner):
     assert Client().get(link).status_code == 404
 
 
+@pytest.mark.slow
 def test_a_link_is_its_makers_and_ends_when_it_is_revoked_expires_or_its_maker_leaves(admin_client, shop):
     maker, other = factories.user("ada"), client_of(factories.user("bob"))
     links = [link_of(maker) for _ in range(3)]

@@ -60,6 +60,7 @@ def play(client: Client, page: str, *requests: int) -> str:
     return client.get(page).content.decode()
 
 
+@pytest.mark.slow
 def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_team(
     notes: Notes, unrelated: valkey.Server
 ) -> None:
@@ -88,6 +89,7 @@ def test_the_chosen_requests_become_a_journey_and_the_store_a_service_of_the_tea
     }
 
 
+@pytest.mark.slow
 def test_without_a_recording_only_the_address_is_got(application: Application) -> None:
     client, application.pages = member("blue"), {"/shop": {}}
     assert ">Works<" in play(client, find(client, f"{application.address}/shop").url)
@@ -102,6 +104,7 @@ def test_what_changes_data_in_a_postman_collection_is_not_selected(application: 
     assert (setup.state, [request["chosen"] for request in setup.requests]) == ("choosing", [True, False])
 
 
+@pytest.mark.slow
 def test_a_secret_of_the_host_needs_its_right(notes: Notes) -> None:
     client = member("blue")
     page = find(client, notes.url, notes.paste("env:HOME")).url
@@ -110,6 +113,7 @@ def test_a_secret_of_the_host_needs_its_right(notes: Notes) -> None:
     assert "needs the right to use" in find(client, notes.url.replace("//", "//a:env:HOME@")).text
 
 
+@pytest.mark.slow
 def test_other_teams_and_roles_are_refused(application: Application) -> None:
     page = find(member("blue"), application.address).url
     other = member("red")

@@ -55,6 +55,7 @@ def test_a_link_opens_what_it_asks_for_and_offers_the_draft(ada: Client) -> None
     assert f'href="{ADD}">Open draft' in page
 
 
+@pytest.mark.slow
 def test_a_draft_of_an_older_version_opens_only_on_request(ada: Client, dies: Experiment) -> None:
     address = f"/experiments/{dies.pk}/edit/"
     keep(ada, address, baseline="3s")

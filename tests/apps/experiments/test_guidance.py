@@ -25,6 +25,7 @@ def test_faults_are_grouped_by_title_and_workloads_are_described(ada: Client) ->
     assert "availability ≥ 99% outside faults" in page
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "warning"),
     [

@@ -49,6 +49,7 @@ def test_a_link_opens_the_editor_with_a_fault_on_these_calls(ada: Client, api: T
     assert Experiment.objects.get().current.document["faults"][0]["lose-response"]["to"] == "db"
 
 
+@pytest.mark.slow
 def test_the_form_and_the_yaml_keep_journeys_and_limits(ada: Client, lost: Experiment) -> None:
     address = reverse("experiments:edit", args=[lost.pk])
     assert ada.post(address, drawn(ada, address)).status_code == 302

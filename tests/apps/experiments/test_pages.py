@@ -78,6 +78,7 @@ def test_what_was_saved_is_shown_again_and_saved_unchanged(ada: Client, dies: Ex
     assert dies.versions.count() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [2, "2", ["<=50%"], "n0, n2", ["minority"]])
 def test_nodes_stay_as_they_were_written(ada: Client, orders: Target, nodes: object) -> None:
     step = {"at": "0s", "for": "5s", "kill": {"nodes": nodes}}
@@ -110,6 +111,7 @@ def test_an_empty_form_is_answered_in_words(ada: Client, orders: Target) -> None
     assert not Experiment.objects.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("orders")
 @pytest.mark.parametrize(
     ("field", "value", "says"),
@@ -374,6 +376,7 @@ def test_no_service_is_watched_where_none_is_ticked(ada: Client) -> None:
     assert Experiment.objects.get().current.document["watch"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 @pytest.mark.parametrize(
     ("field", "says"),
@@ -420,6 +423,7 @@ STATES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 @pytest.mark.parametrize("watch", WATCHES, ids=str)
 @pytest.mark.parametrize("states", STATES, ids=len)

@@ -31,6 +31,7 @@ def faults(number: int) -> list[dict[str, Any]]:
     return [{"at": f"{2 * i}s", "for": "1s", "pause": {}} for i in range(number)]
 
 
+@pytest.mark.slow
 def test_pages_grow_in_proportion_to_the_nodes(ada: Client) -> None:
     def sizes(target: Target) -> list[int]:
         halves = partition(topology="halves") | {"target": target.name, "drawn_for": target.name}
@@ -52,6 +53,7 @@ def test_a_page_says_that_it_shows_a_part_of_the_links(ada: Client) -> None:
     assert "data-from" in ada.post(PREVIEW, partition(topology="one-alone n1") | aimed).text
 
 
+@pytest.mark.slow
 def test_the_editor_draws_one_of_many_faults_and_keeps_all(
     ada: Client, orders: Target, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -73,6 +75,7 @@ def test_the_editor_draws_one_of_many_faults_and_keeps_all(
     assert (saved["baseline"], saved["faults"][1:]) == ("7s", before[1:])
 
 
+@pytest.mark.slow
 def test_a_stored_experiment_past_a_limit_opens_whole(ada: Client) -> None:
     experiment = factories.experiment(faults=faults(201))
     for address in (f"/experiments/{experiment.pk}/edit/", f"/experiments/add/?clone={experiment.pk}"):
@@ -101,6 +104,7 @@ def test_a_form_with_too_many_faults_loses_none(ada: Client, orders: Target) -> 
     assert "has 201 faults" in answer.text
 
 
+@pytest.mark.slow
 def test_the_api_refuses_too_many_nodes_and_a_stored_service_opens(ada: Client) -> None:
     nodes = [{"name": f"n{i}", "address": "127.0.0.1:1"} for i in range(MAX_NODES + 1)]
     answer = ada.post("/api/v1/services", {"name": "x", "nodes": nodes}, content_type="application/json")

@@ -142,6 +142,7 @@ def test_a_template_shows_its_risk_and_needs_the_confirmation_each_time(ada):
     assert Run.objects.count() == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "steps", "asks"),
     [

@@ -42,6 +42,7 @@ def performed(document: dict, row: Target) -> list[str]:
     return [journey.name for journey in with_all_journeys(experiment, [target, *watched, *others]).journeys]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "target"), [("kill", "worker"), ("data", "worker"), ("kill", "db")])
 def test_a_fault_behind_the_queue_runs_the_journeys_that_fill_it(ada, voting, action, target):
     journeys.save(VOTE | {"effects": [STORED]}, voting["nginx"], "ada")
@@ -83,6 +84,7 @@ def test_without_a_journey_a_worker_has_no_limit_for_users(ada, voting):
     assert saved(ada, voting["worker"].pk)["expect"] == {"recover_within": "15s"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("why", "limits"), [("its unit has Restart=no", AFTER_THE_FAULT), ("", OUTAGE)])
 def test_the_limit_starts_after_the_fault_if_nothing_restarts_the_node(ada, voting, monkeypatch, why, limits):
     monkeypatch.setattr(restarters, "why_left_down", lambda node: why)

@@ -1,5 +1,7 @@
 """The consistency checks of runs, beside uploaded histories."""
 
+import pytest
+
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
@@ -49,6 +51,7 @@ def test_a_failed_run_of_an_assessment_is_listed_with_what_its_journeys_found(ad
     assert (row.verdict, row.headline) == ("violated", twice["headline"])
 
 
+@pytest.mark.slow
 def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(
     admin_client, django_assert_max_num_queries
 ) -> None:

@@ -30,6 +30,7 @@ SOME = [
 ]
 
 
+@pytest.mark.slow
 def test_upload_judge_and_look(ada: Client) -> None:
     assert "Upload history" in ada.get("/consistency/").content.decode()
     file = SimpleUploadedFile(
@@ -51,6 +52,7 @@ def test_upload_judge_and_look(ada: Client) -> None:
     assert "Failed" in listed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", SOME)
 def test_each_kind_of_violation_is_drawn_and_told(ada: Client, which: str) -> None:
     history = stored(which)
@@ -78,6 +80,7 @@ def test_bad_uploads_are_answered_in_words(ada: Client) -> None:
     assert "empty" in empty.content.decode()
 
 
+@pytest.mark.slow
 def test_the_file_and_the_result_come_back_as_they_are(ada: Client) -> None:
     history = judged()
     source = HISTORIES / "register/old-value-again.violated.jsonl"

@@ -34,6 +34,7 @@ def judged(*args: Any, **given: Any) -> History:
     return history
 
 
+@pytest.mark.slow
 def test_what_is_judged_is_what_the_command_says() -> None:
     history = judged(name="old value")
     assert (history.state, history.verdict, history.uploaded_by) == ("judged", "violated", "ada")
@@ -58,6 +59,7 @@ def test_the_history_file_of_a_run_is_judged_as_its_lines_are(tmp_path: Path) ->
     assert "no operation" in torn.error
 
 
+@pytest.mark.slow
 def test_a_line_that_is_no_event_is_named() -> None:
     lines = VIOLATED.read_bytes().splitlines(keepends=True)
     lines[2] = lines[2].replace(b'"invoke"', b'"invented"')
@@ -67,6 +69,7 @@ def test_a_line_that_is_no_event_is_named() -> None:
     assert "type must be invoke, ok, fail or info, not 'invented'" in history.error
 
 
+@pytest.mark.slow
 def test_rules_that_do_not_fit_are_told_and_others_may_be_chosen(sent: list[int]) -> None:
     history = judged(spec="queue")
     assert "'read' is not an operation of queue" in history.error
@@ -85,6 +88,7 @@ def test_a_history_that_takes_too_long_is_unknown(monkeypatch) -> None:
     assert "a longer limit may decide it" in history.headline
 
 
+@pytest.mark.slow
 def test_an_analysis_ends_before_any_other_process_when_memory_runs_out() -> None:
     scores = []
 
@@ -100,6 +104,7 @@ def test_an_analysis_ends_before_any_other_process_when_memory_runs_out() -> Non
     assert "memory" in answer["headline"]
 
 
+@pytest.mark.slow
 def test_the_initial_value_is_found_out_or_said() -> None:
     events = [{"process": 0, "type": type_, "f": "read", "value": 3} for type_ in ("invoke", "ok")]
     data = json.dumps(events).encode()
@@ -151,6 +156,7 @@ def test_only_some_are_judged_side_by_side() -> None:
     assert history.state == "waiting"
 
 
+@pytest.mark.slow
 def test_a_history_that_found_no_place_is_sent_as_soon_as_one_is_free(sent: list[int]) -> None:
     first, refused = kept(), kept()
     History.objects.filter(pk=refused.pk).update(sent_at=timezone.now())

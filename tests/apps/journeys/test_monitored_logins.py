@@ -169,6 +169,7 @@ def test_a_changed_password_does_not_hide_an_outage_that_the_old_session_shows(s
     assert (check(session), shop.logins) == (GOOD, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("refusal", "changes"),
     [
@@ -241,6 +242,7 @@ def test_a_secret_that_changes_is_tried_at_once_and_a_missing_one_is_no_failure(
     assert check(session) == GOOD
 
 
+@pytest.mark.slow
 @pytest.mark.django_db(transaction=True)
 def test_the_monitor_opens_no_incident_for_a_refusal_and_the_pages_tell_the_next_try(
     shop: Shop, admin_client: Client, monkeypatch: pytest.MonkeyPatch

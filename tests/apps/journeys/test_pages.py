@@ -60,6 +60,7 @@ def editor(client: Client, row: Journey) -> Page:
     return Page(client, client.get(f"/services/journeys/{row.pk}/edit/"))
 
 
+@pytest.mark.slow
 def test_a_paste_is_tried_corrected_and_saved(
     admin_client: Client, shop: Target, application: Application
 ) -> None:
@@ -94,6 +95,7 @@ def test_the_error_of_a_service_stays_text(
     assert "POST /orders: status 500: &lt;b&gt;out of stock" in text
 
 
+@pytest.mark.slow
 def test_nothing_is_lost_between_the_form_and_yaml(admin_client: Client, shop: Target, settings: Any) -> None:
     settings.CHAOSBOARD_COMMANDS = ["grep"]
     add_service("db", "127.0.0.1:9")
@@ -139,6 +141,7 @@ def test_requests_are_added_moved_and_removed(admin_client: Client, shop: Target
     assert not Journey.objects.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "value", "error"),
     [

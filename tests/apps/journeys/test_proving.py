@@ -41,6 +41,7 @@ def prove(client: Client, shop: Target, journey: object) -> Any:
     return client.post(f"/api/v1/services/{shop.pk}/journeys/prove", journey, "application/json")
 
 
+@pytest.mark.slow
 def test_try_offers_the_calls_and_finds_the_effect_in_a_store_once_it_is_added(
     admin_client: Client, web: Target, notes: Notes
 ) -> None:
@@ -70,6 +71,7 @@ def test_try_offers_the_calls_and_finds_the_effect_in_a_store_once_it_is_added(
     assert notes_app.PASSWORD not in tried.text + again.text + str(Journey.objects.values().get())
 
 
+@pytest.mark.slow
 def test_a_store_that_needs_a_login_asks_for_it(admin_client: Client, web: Target, notes: Notes) -> None:
     notes.store.config_set("requirepass", "of-the-store")
     admin_client.post(reverse("assessments:watch", args=[web.pk]))
@@ -80,12 +82,14 @@ def test_a_store_that_needs_a_login_asks_for_it(admin_client: Client, web: Targe
     assert web.depends_on.get().connection["password"].startswith("sealed:")
 
 
+@pytest.mark.slow
 def test_a_plan_watches_first_and_changes_no_data(admin_client: Client, web: Target, notes: Notes) -> None:
     added(admin_client, web, text=notes.paste()).press("save")
     plan = assessments.preview(web, by="root")
     assert (len(plan.unlisted), notes.store.exists("notes")) == (1, 0)
 
 
+@pytest.mark.slow
 def test_a_refused_login_fails_and_offers_no_effect(admin_client: Client, web: Target, notes: Notes) -> None:
     tried = added(admin_client, web, text=notes.paste("wrong")).press("try")
     assert ">Failed<" in tried.text
@@ -113,6 +117,7 @@ def test_a_postman_collection_keeps_its_order_and_waits_for_a_choice(
     assert application.asked == []
 
 
+@pytest.mark.slow
 def test_the_api_proves_a_journey_and_stores_nothing(
     admin_client: Client, shop: Target, application: Application
 ) -> None:

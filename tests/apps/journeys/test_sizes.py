@@ -26,6 +26,7 @@ def test_the_api_reads_a_recording_above_the_usual_size(
     assert admin_client.post(url, har, "application/json").status_code == 413
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("depth", [29, 300, 5000])
 def test_deep_nesting_is_refused(admin_client: Client, shop: Target, depth: int) -> None:
     deep, url = "[" * depth + "1" + "]" * depth, f"/api/v1/services/{shop.pk}/journeys"

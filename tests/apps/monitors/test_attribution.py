@@ -30,6 +30,7 @@ def causes() -> list[tuple[str, int | None, bool]]:
     return list(Incident.objects.order_by("pk").values_list("target__name", "run", "hurt"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "fault", "failing"),
     [

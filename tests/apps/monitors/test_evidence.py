@@ -117,6 +117,7 @@ def test_an_exit_long_after_the_first_failed_check_is_added(stack, process):
     assert "lost" in end(stack, process, signal.SIGUSR1).logs["shop2"][0]["text"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("how", "text"), [(signal.SIGTERM, ""), (signal.SIGUSR1, "It exited with status 1.")]
 )
@@ -130,6 +131,7 @@ def test_a_later_restart_is_not_the_exit_of_an_incident_but_a_crash_is(stack, pr
     assert "exit" in [event.kind for event in details.timeline]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("how", "is_of_run"), [(signal.SIGUSR1, True), (signal.SIGKILL, False)])
 def test_a_run_explains_a_crash_of_a_dependent_but_not_a_kill(stack, process, how, is_of_run):
     watch(stack)

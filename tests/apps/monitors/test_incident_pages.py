@@ -54,6 +54,7 @@ def test_the_browser_can_convert_each_time_on_the_page(stack: Stack, admin_clien
     assert not re.findall(r"\d\d:\d\d", re.sub("<time datetime=.*?</time>", "", text))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "failing", "action", "service", "nodes"),
     [

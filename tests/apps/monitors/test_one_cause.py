@@ -31,6 +31,7 @@ def told(route: str = "on call") -> list[str]:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [{}, ERRORS], ids=["at once", "dependents are seen first"])
 def test_a_dependency_and_its_dependents_are_one_incident(stack: Stack, admin_client, first):
     stack.check(1, **first)
@@ -59,6 +60,7 @@ def test_a_stack_that_is_stopped_from_the_top_is_one_incident(stack: Stack, admi
     assert (listed(admin_client), told()) == (["nginx"], ["nginx is down"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "seconds", "second"),
     [
@@ -164,6 +166,7 @@ def test_two_websites_with_one_store_are_two_applications(two_sites: Stack, admi
     assert sorted(listed(admin_client)) == ["nginx", "wiki"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "steps",
     [

@@ -68,6 +68,7 @@ def test_what_was_never_seen_is_unknown():
     assert (summary.hour.share, summary.day.share, summary.month.share) == (None, None, None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("past", "share"), [(0, 4 / 8), (1830, 3 / 6), (1799, 4 / 7), (3539, 3 / 5)])
 def test_a_day_is_exact_to_the_minute(past: int, share: float, monkeypatch: pytest.MonkeyPatch):
     target, end = service(), 86400 + past
@@ -78,6 +79,7 @@ def test_a_day_is_exact_to_the_minute(past: int, share: float, monkeypatch: pyte
     assert seen(target, end).day.share == share
 
 
+@pytest.mark.slow
 def test_ten_minutes_of_looks_are_ten_rows_and_one_of_the_hour():
     target = service()
     looks(target, 0, 600, True, True)
@@ -85,6 +87,7 @@ def test_ten_minutes_of_looks_are_ten_rows_and_one_of_the_hour():
     assert Bucket.objects.filter(span=3600).get().up == 120
 
 
+@pytest.mark.slow
 def test_uptime_is_the_share_of_looks_and_says_of_how_much_it_speaks():
     target = service()
     looks(target, 0, 540, True, True)
@@ -137,6 +140,7 @@ def running(target: Target, **row: Any) -> None:
     factories.run(factories.experiment(target), state="running", **row)
 
 
+@pytest.mark.slow
 def test_what_an_experiment_did_is_marked_and_counts_neither_way():
     target = service()
     looks(target, 0, 120, True, True)
@@ -156,6 +160,7 @@ def test_a_run_that_only_looks_does_not_excuse_an_outage():
     assert Incident.objects.get().hurt is False
 
 
+@pytest.mark.slow
 def test_a_fault_that_is_stuck_is_still_ours():
     target = service()
     run = factories.run(factories.experiment(target), state="done")

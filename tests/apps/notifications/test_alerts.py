@@ -71,6 +71,7 @@ def test_a_test_opens_an_alert_and_resolves_it(receiver: Receiver, url: str) -> 
     assert not Closing.objects.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", PAGERS)
 def test_the_alert_of_an_incident_ends_with_it(receiver: Receiver, url: str) -> None:
     route_to(url)
@@ -142,6 +143,7 @@ CHANGES: dict[str, Callable[[Route], object]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_changed_route_still_gets_the_end(receiver: Receiver, change: str) -> None:
     route, orders = route_to(PAGERDUTY), factories.target("orders")

@@ -35,6 +35,7 @@ def notify(title: str = "orders is down") -> datetime:
     return timezone.now() + services.GROUP_WAIT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", [SLACK, DISCORD, WEBHOOK, PAGERDUTY])
 @pytest.mark.parametrize(("status", "as_date"), [(429, False), (429, True), (503, False)])
 def test_the_next_attempt_waits_as_long_as_the_service_asks(

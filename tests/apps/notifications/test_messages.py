@@ -78,6 +78,7 @@ def test_a_name_is_shown_as_typed_and_mentions_nobody(receiver: Receiver, servic
     assert lines == [f"{NAME} is down", f"n1: {NAME}", "Run 3", f"{BOARD}/a-b/1/"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", CHATS)
 def test_a_large_outage_fits_and_counts_what_is_left_out(receiver: Receiver, service: str) -> None:
     url, text_of, limit = CHATS[service]

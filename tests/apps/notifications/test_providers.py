@@ -22,6 +22,7 @@ DIRECT = f"/powerautomate/automations/direct/cu/08/{INVOKE}"
 JSON = "application/json"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("provider", "pasted", "expected"),
     [

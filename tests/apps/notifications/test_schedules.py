@@ -39,6 +39,7 @@ def finish(schedule: Schedule, verdict: str, trigger: str = "") -> int:
     return run.pk
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("when", "sent"), [("always", range(7)), ("failure", [2, 3, 4, 6]), ("change", [2, 5, 6])]
 )
@@ -81,6 +82,7 @@ def test_an_address_gets_one_message_with_the_facts_of_the_run(
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cause", "told"),
     [

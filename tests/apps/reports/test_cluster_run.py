@@ -34,6 +34,7 @@ def outcomes(page):
     return set(re.findall(r'class="write-(\w+)" d=', page))
 
 
+@pytest.mark.slow
 def test_each_form_of_the_report_shows_lost_writes_and_two_leaders_without_the_runs_files(admin_client):
     run = stored("lost")
     shutil.rmtree(run.directory)
@@ -56,6 +57,7 @@ def test_each_form_of_the_report_shows_lost_writes_and_two_leaders_without_the_r
     assert json.loads(exports.as_json(run))["timeline"] == run.result["timeline"]
 
 
+@pytest.mark.slow
 def test_the_strip_and_the_tile_give_the_same_pause():
     run = stored("killed")
     cluster, page = contents.report(run).cluster, exports.as_html(run)
@@ -66,6 +68,7 @@ def test_the_strip_and_the_tile_give_the_same_pause():
     assert "two leaders for" not in page
 
 
+@pytest.mark.slow
 def test_overwritten_writes_are_not_called_kept_and_stale_reads_name_their_nodes():
     page = exports.as_html(stored("stale"))
     assert outcomes(page) & {"kept", "acknowledged"} == {"acknowledged"}
@@ -73,10 +76,12 @@ def test_overwritten_writes_are_not_called_kept_and_stale_reads_name_their_nodes
     assert "Client" in part(page, 'id="anomaly"')
 
 
+@pytest.mark.slow
 def test_no_write_is_kept_if_the_data_is_gone():
     assert outcomes(exports.as_html(stored("killed", gone="stream"))) & {"kept", "lost"} == {"lost"}
 
 
+@pytest.mark.slow
 def test_a_node_says_what_its_replica_lacks():
     replicas = [
         {"node": "n1", "state": "differs", "missing": 7},
@@ -88,6 +93,7 @@ def test_a_node_says_what_its_replica_lacks():
     assert "n2 was not read: &lt;b&gt;" in page
 
 
+@pytest.mark.slow
 def test_a_node_without_a_leader_is_writable_only_if_it_acknowledged_writes():
     files = cluster_runs.files_of("lost")
     files["leaders.jsonl"] = re.sub(rb'"sees":"\w+"', b'"sees":null', files["leaders.jsonl"])
@@ -98,6 +104,7 @@ def test_a_node_without_a_leader_is_writable_only_if_it_acknowledged_writes():
     assert len(writable) == 2
 
 
+@pytest.mark.slow
 def test_a_result_of_an_earlier_release_shows_roles_and_no_single_writes():
     run = stored("lost")
     del run.result["cluster"], run.result["timeline"]
@@ -110,6 +117,7 @@ def test_a_result_of_an_earlier_release_shows_roles_and_no_single_writes():
     assert not outcomes(page)
 
 
+@pytest.mark.slow
 def test_a_run_without_a_workload_shows_the_roles_until_its_analysis_began():
     run = stored("killed")
     document = run.directory / "experiment.json"
@@ -126,6 +134,7 @@ def test_a_run_without_a_workload_shows_the_roles_until_its_analysis_began():
     assert "at the end" not in strip(page, "n1")
 
 
+@pytest.mark.slow
 def test_an_active_run_shows_two_leaders_and_calls_no_write_kept(admin_client):
     run = stored("lost")
     run.events.filter(at__gt=run.result["split_brain"][0]["from"] + 2).delete()

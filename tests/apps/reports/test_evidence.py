@@ -79,6 +79,7 @@ def test_a_broken_service_points_to_active_faults_only_if_there_is_one(
     assert ("Each fault is rolled back" in card) is ("Open active faults" not in card) is (state == "clean")
 
 
+@pytest.mark.slow
 def test_a_shared_link_and_a_notification_quote_no_service(
     admin_client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

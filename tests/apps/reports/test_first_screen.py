@@ -147,6 +147,7 @@ def test_the_nodes_of_a_slowed_service_are_not_drawn_as_up() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "said"),
     [

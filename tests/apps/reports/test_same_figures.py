@@ -79,6 +79,7 @@ def tile(page: str, name: str) -> str:
     return words(re.findall(rf'data-figure="{name}".*?class="value[^>]*>(.*?)</dd>', page, re.DOTALL)[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("analyzed_by", ["0.2.0", "today"])
 @pytest.mark.parametrize("name", RUNS)
 def test_pages_api_and_terminal_agree(
@@ -152,6 +153,7 @@ def test_the_pdf_begins_with_the_same_figures(name: str, tmp_path: Path, admin_c
     assert [part for part in (text.shown(verdict), *figures) if part not in top] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", RUNS)
 def test_the_tick_estimates_the_impact_of_a_run_without_files(name: str, tmp_path: Path) -> None:
     before = stored(name, tmp_path)
@@ -174,6 +176,7 @@ def test_the_site_with_the_files_replaces_the_estimate_of_another(tmp_path: Path
     assert not Run.objects.get(impact="down").result["users"]["estimated"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/api/v1/runs/{}/result", "/runs/{}/report/", "shared"])
 def test_the_first_view_hides_services_of_other_teams_and_stores_the_whole(path: str, tmp_path: Path) -> None:
     run, client = stored("slower", tmp_path), Client()

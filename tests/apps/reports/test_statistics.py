@@ -23,6 +23,7 @@ def test_the_same_share_is_no_difference_and_a_fall_is_worse() -> None:
     assert statistics.shares("a", None, (9, 10)).other == 0.9
 
 
+@pytest.mark.slow
 def test_the_same_latencies_drawn_again_are_seldom_told_apart() -> None:
     told = 0
     for seed in range(40):

@@ -65,6 +65,7 @@ def test_a_change_is_told_once_and_stands_with_its_version_until_it_is_fixed(exp
     assert told() == [(False, "recovery time fell from 11.0 s to 1.30 s")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("times", "is_worse"),
     [

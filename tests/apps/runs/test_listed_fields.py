@@ -86,6 +86,7 @@ def alerted(scene: Scene, labels: dict[str, str]):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("about", [{"service": "shop"}, {"deployment": "shop"}, {"instance": "10.0.0.1:80"}])
 def test_a_stored_alert_of_another_team_is_hidden(scene: Scene, as_blue: Client, admin_client: Client, about):
     run = alerted(scene, {"alertname": "Crimson", "table": "crimson", **about})

@@ -147,6 +147,7 @@ def test_an_active_fault_counts_for_its_own_service(both: Experiment, ledger: Ta
         save_target({}, instance=ledger)
 
 
+@pytest.mark.slow
 def test_each_team_sees_the_fault_without_the_names_of_the_other(both: Experiment, ledger: Target) -> None:
     run, node = injecting(both), ledger.to_engine().node("vault")
     record = undo.prepare(active_faults.state_directory(), str(run.pk), "f0", "pause", Pause(), node, 600)

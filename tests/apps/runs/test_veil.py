@@ -212,6 +212,7 @@ def test_filters_offer_only_what_visible_runs_have(scene: Scene) -> None:
     assert [offered[key] for key in ("tags", "faults", "people")] == [["a"], ["a"], ["eva"]]
 
 
+@pytest.mark.slow
 def test_lists_ask_as_often_for_many_such_runs_as_for_one(
     scene: Scene, as_blue: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

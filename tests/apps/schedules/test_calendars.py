@@ -35,12 +35,14 @@ def listed(text: bytes, zone: ZoneInfo = BERLIN) -> list[tuple[str, str, str]]:
     return [(*(f"{time.astimezone(UTC):%m-%d %H:%M}" for time in times), name) for *times, name in periods]
 
 
+@pytest.mark.slow
 def test_a_day_lasts_from_midnight_to_midnight_in_the_zone_of_the_calendar() -> None:
     text = calendar("SUMMARY:Christmas DTSTART;VALUE=DATE:20261224 DTEND;VALUE=DATE:20261227")
     assert listed(text) == [("12-23 23:00", "12-26 23:00", "Christmas")]
     assert listed(text, ZoneInfo("UTC")) == [("12-24 00:00", "12-27 00:00", "Christmas")]
 
 
+@pytest.mark.slow
 def test_a_repeated_event_keeps_its_local_time_when_clocks_change() -> None:
     event = (
         "SUMMARY:Sale DTSTART;TZID=Europe/Berlin:20260320T100000 DURATION:PT2H"
@@ -58,6 +60,7 @@ def test_events_that_are_cancelled_or_take_no_time_freeze_nothing() -> None:
     assert listed(calendar(f"{times} STATUS:CANCELLED", "DTSTART:20260320T100000Z")) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "problem"),
     [

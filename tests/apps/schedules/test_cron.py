@@ -52,6 +52,7 @@ def test_looking_piece_by_piece_finds_the_same_as_looking_once() -> None:
         assert pieces == whole, line
 
 
+@pytest.mark.slow
 def test_a_year_away_is_bounded_work_and_says_so() -> None:
     missed = cron.between("* * * * *", "UTC", at("2025-01-01 00:00"), at("2026-01-01 00:00"))
     assert len(missed.times) == cron.MAX_LISTED

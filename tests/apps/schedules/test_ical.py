@@ -125,12 +125,14 @@ def test_past_the_limit_a_calendar_is_refused_but_old_events_do_not_count(
             read(text)
 
 
+@pytest.mark.slow
 def test_a_rule_that_would_take_long_is_stopped() -> None:
     endless = f"SUMMARY:Tick {HOUR} RRULE:FREQ=SECONDLY;COUNT=999999999"
     with pytest.raises(BadInput, match="“Tick” has too many repeats"):
         ical.read(calendar(endless), BERLIN, *YEAR)
 
 
+@pytest.mark.slow
 def test_a_damaged_file_is_refused_or_accounts_for_each_event() -> None:
     chance = random.Random(28)
     events = ("DTSTART;VALUE=DATE:20260320", HOUR, f"{HOUR} RRULE:FREQ=WEEKLY;COUNT=3")

@@ -73,6 +73,7 @@ def test_a_schedule_may_catch_up_with_the_newest_one(dies: Experiment) -> None:
     assert states(hourly) == ["missed", "missed", "started"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hours", [3, 24])
 def test_after_a_clock_was_ahead_the_next_slot_starts_once(dies: Experiment, hours: int) -> None:
     """The case 25."""
@@ -87,6 +88,7 @@ def test_after_a_clock_was_ahead_the_next_slot_starts_once(dies: Experiment, hou
     assert Run.objects.count() == 3, "the one of the clock that was ahead, and one for each slot"
 
 
+@pytest.mark.slow
 def test_a_clock_that_is_put_back_a_little_starts_nothing_twice(dies: Experiment) -> None:
     hourly = schedule(dies)
     services.tick(NOON)
@@ -111,6 +113,7 @@ def test_after_a_clock_was_behind_the_next_slot_starts(dies: Experiment) -> None
     assert states(hourly) == ["missed"] * 4 + ["started"]
 
 
+@pytest.mark.slow
 def test_a_long_absence_is_told_shortly(dies: Experiment) -> None:
     minutely = schedule(dies, "* * * * *")
     services.tick(NOON + timedelta(days=200, seconds=70))

@@ -49,6 +49,7 @@ def search(admin_client: Client) -> Search:
     return made
 
 
+@pytest.mark.slow
 def test_the_fewest_faults_that_fail_are_found_and_become_the_experiment(
     search: Search, admin_client: Client
 ) -> None:
@@ -66,6 +67,7 @@ def test_the_fewest_faults_that_fail_are_found_and_become_the_experiment(
     assert told["weakest"].count("kill") == 2
 
 
+@pytest.mark.slow
 def test_where_nothing_fails_it_ends_after_its_runs(search: Search) -> None:
     assert len(perform(search, {"another"})) == 30
     search.refresh_from_db()

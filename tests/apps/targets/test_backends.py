@@ -59,6 +59,7 @@ def stored_by_an_earlier_version():
     return Target.objects.get(name="worker")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["form", "api", "file", "compose", "discovery"])
 def test_each_way_to_add_a_service_stores_its_engine(admin_client, admin_user, engines, way):
     if way == "form":
@@ -78,6 +79,7 @@ def test_each_way_to_add_a_service_stores_its_engine(admin_client, admin_user, e
     assert stored_address() == engines.dev.url
 
 
+@pytest.mark.slow
 @each_service
 def test_registering_again_moves_a_service_only_if_it_names_another_context(request, pair, document):
     both = request.getfixturevalue(pair)
@@ -92,6 +94,7 @@ def test_registering_again_moves_a_service_only_if_it_names_another_context(requ
     assert stored_address() == both.live.url
 
 
+@pytest.mark.slow
 @each_service
 @pytest.mark.parametrize("is_removed", [False, True])
 def test_a_changed_context_is_refused_until_the_update(request, admin_client, pair, document, is_removed):
@@ -114,6 +117,7 @@ def test_an_update_goes_only_to_the_engine_that_the_page_showed(admin_client, en
     assert stored_address() is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("context", ["live", ""])
 def test_the_form_moves_a_service_to_another_context_or_to_the_current_one(admin_client, engines, context):
     page = reverse("targets:edit", args=[services.save_target(SELECTED).pk])
@@ -143,6 +147,7 @@ def test_all_plans_name_the_engine(admin_client, engines):
         )
 
 
+@pytest.mark.slow
 def test_an_older_service_keeps_the_engine_of_its_next_run(engines, monkeypatch):
     def refuse(*args, **kwargs):
         raise Refused("Far enough.")
@@ -162,6 +167,7 @@ def test_an_older_service_keeps_the_engine_of_its_next_run(engines, monkeypatch)
         assert stored_address() == address
 
 
+@pytest.mark.slow
 def test_other_teams_and_shared_links_get_no_address(admin_client, scene, as_blue, engines):
     worker = services.save_target(SELECTED | {"team": "red"})
     scene.orders.depends_on.add(worker)

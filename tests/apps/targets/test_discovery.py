@@ -92,6 +92,7 @@ def arrows() -> set[tuple[str, str]]:
     return set(Target.objects.exclude(depends_on=None).values_list("name", "depends_on__name"))
 
 
+@pytest.mark.slow
 def test_arrows_outlast_the_whole_form_its_errors_and_a_new_name(admin_client, answering) -> None:
     url, port = reverse("targets:add_discovered"), answering.rpartition(":")[2]
     documents = [

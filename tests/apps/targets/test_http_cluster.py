@@ -26,6 +26,7 @@ def add(admin_client):
         )
 
 
+@pytest.mark.slow
 def test_the_form_makes_a_service_a_cluster(add, admin_client):
     refused = add(LEADER | {"connection-leader-term": "$.term"})
     assert list(refused.context["form"].errors) == ["connection-leader-term"]

@@ -137,6 +137,7 @@ def all_nodes():
     return list(Node._base_manager.values_list("address", "control_params", "target__entry"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [4, pytest.param(1, marks=pytest.mark.sweep)], ids=["some", "all"])
 @pytest.mark.parametrize(
     ("thing", "way"),
@@ -160,6 +161,7 @@ def test_each_spelling_is_refused_at_each_way_in(step, thing, way, request, star
     assert all_nodes() != before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("thing", ["process", pytest.param("container", marks=pytest.mark.systems)])
 def test_each_spelling_is_refused_before_a_fault_and_before_reading(thing, request):
     spellings = request.getfixturevalue(thing)
@@ -172,6 +174,7 @@ def test_each_spelling_is_refused_before_a_fault_and_before_reading(thing, reque
             _ownership.RunGuard(own, "index").permit_reading(service, service.nodes[0])
 
 
+@pytest.mark.slow
 def test_a_worker_is_not_reached_by_its_port_its_parent_or_a_selector(start, monkeypatch):
     server, client = start("billing"), owner("search")
     stored("billing", "invoices", at(process={"pid": server.worker}))
@@ -212,6 +215,7 @@ def test_another_spelling_takes_no_process_out_of_its_guard_rails(start):
     assert "has guard rails" in api_post(owner("billing"), None, at(process={"pid": server.pid}))
 
 
+@pytest.mark.slow
 def test_stored_services_that_collide_open_and_only_administrators_see_the_pair(
     start, admin_client, monkeypatch
 ):

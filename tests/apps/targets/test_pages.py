@@ -106,6 +106,7 @@ def test_what_stands_in_another_drivers_field_does_not_matter(admin_client, answ
     assert admin_client.post(reverse("targets:add"), form(node)).status_code == 302
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("node", "message"),
     [

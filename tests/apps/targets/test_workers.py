@@ -24,6 +24,7 @@ def send(client: Any, method: str, path: str, body: object = None) -> Any:
     return getattr(client, method)(f"/api/v1/services{path}", body, content_type="application/json").json()
 
 
+@pytest.mark.slow
 def test_a_worker_is_added_tested_and_shown_without_an_address(admin_client, start: Start) -> None:
     process = start()
     form = {"name": "mails", "kind": "worker", "nodes-TOTAL_FORMS": 1, "nodes-INITIAL_FORMS": 0}

@@ -40,6 +40,7 @@ def test_known_findings_pass(example: Report) -> None:
     )
 
 
+@pytest.mark.slow
 def test_an_optional_dependency_that_became_hard_fails_and_is_fixed_again() -> None:
     worse, better = compared({}, HARD_CACHE), compared(HARD_CACHE, {})
     assert (worse.verdict.exit_status, new(worse)) == (1, ["hard-dependency:api:cache"])
@@ -59,6 +60,7 @@ def test_a_journey_that_has_begun_to_fail_is_new(before: Changes, now: Changes, 
     assert found.findings[0].text.startswith("100% of the requests of journey browse failed while")
 
 
+@pytest.mark.slow
 def test_one_failed_pass_or_a_symptom_of_a_known_cause_is_not_new() -> None:
     assert not new(compared({}, {"api -> payments#down": Taken(failing=BOTH, share=0.04)}))
     endless, long = Taken(33, BOTH, waiting=32.8), Taken(12, BOTH, timeout=10.0)

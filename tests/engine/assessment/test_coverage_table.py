@@ -99,6 +99,7 @@ def known_from(found, has_table=True):
     return changes.known_from(baseline.parse(json.dumps(written).encode()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_table", [True, False])
 @pytest.mark.parametrize("tries", [[], [{"is_hit": False}], [{"is_settled": False}]])
 def test_changed_asks_what_the_baseline_has_no_result_for(tries, has_table):
@@ -127,6 +128,7 @@ def test_a_kind_is_only_partly_tested_while_changed_skips_faults_that_could_show
     assert "Partly tested" not in formats.text(report(*assessed({})))
 
 
+@pytest.mark.slow
 def test_the_budget_goes_to_an_outage_of_each_dependency_first_and_never_to_kills():
     def extras(budget):
         plan = planned(Options(known=Known(ARROWS), budget=budget))

@@ -180,6 +180,7 @@ def test_no_fix_asks_to_catch_an_error_that_the_code_beside_it_may_already_catch
     )
 
 
+@pytest.mark.slow
 def test_the_bench_has_a_loader_or_a_reason_for_each_snippet_and_notices_a_new_one() -> None:
     added = replace(libraries()[0], fixes={"leak": "Pass `invented=1`."}, catch="")
     reasons = unloaded([*libraries(), *stores(), added])

@@ -64,6 +64,7 @@ def test_the_weak_shop_has_one_finding_for_each_cause_and_the_most_harmful_first
     assert Report.from_dict(found.to_dict()) == found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "key", "sentence"),
     [
@@ -123,6 +124,7 @@ def test_one_cause_gives_one_finding(changes: Changes, key: str, sentence: str) 
     assert next(f.text for f in found.findings if f.key == key).startswith(sentence)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [
@@ -144,6 +146,7 @@ def test_what_only_looks_like_a_weakness_is_no_finding(changes: Changes) -> None
     assert (keys(found), found.unconfirmed, gaps(found)) == ([], (), [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [

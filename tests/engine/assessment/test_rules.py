@@ -234,6 +234,7 @@ print(formats.as_json(reporting.report(*assessed({"api -> db#flapping": Taken(sl
 """
 
 
+@pytest.mark.slow
 def test_the_rule_of_the_manual_and_a_question_of_another_package_give_a_finding(tmp_path, monkeypatch):
     manual = (ROOT / "docs" / "plugins.md").read_text()
     (example,) = (code for code in re.findall(r"(?s)```python\n(.*?)```", manual) if "(Rule)" in code)
@@ -260,6 +261,7 @@ def test_an_unknown_question_and_an_unknown_kind_are_kept_and_shown():
     assert "The baseline has sunburn" in formats.text(compared)
 
 
+@pytest.mark.slow
 def test_deleting_an_effect_does_not_fix_its_finding():
     old, (plan, tries) = baseline.parse(formats.as_json(example_report()).encode()), assessed({})
     charge, others = old.findings[0], [with_effects(run, name="other") for run in tries]

@@ -8,6 +8,7 @@ import pytest
 from tests.support.inputs import brute_force
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", list(brute_force.kinds()), ids=lambda kind: kind.name)
 def test_no_verdict_is_one_that_brute_force_refutes(kind: brute_force.Kind, tmp_path: Path) -> None:
     counted = Counter[str]()

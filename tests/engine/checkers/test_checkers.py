@@ -156,6 +156,7 @@ def in_sessions(pick: tiny.Pick) -> History:
     return History(ops)
 
 
+@pytest.mark.slow
 def test_sessions_are_judged_by_their_definitions() -> None:
     kinds = set()
     for seed in range(800):

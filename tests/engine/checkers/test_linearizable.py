@@ -36,6 +36,7 @@ def possible(spec: Any, history: History) -> bool:
     return all(brute_force_order(spec, steps(spec, ops)) is not None for ops in history.by_key().values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "make", "keys"), KINDS.values(), ids=KINDS)
 @settings(max_examples=60, deadline=None)
 @given(pick=tiny.picks())
@@ -49,6 +50,7 @@ def test_the_verdict_is_that_of_brute_force(name: str, make: Any, keys: int, pic
     assert all(f["certified"] == "brute force tried every order" for f in judgement.findings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "make", "keys"), KINDS.values(), ids=KINDS)
 def test_the_verdict_is_that_of_brute_force_on_many_from_seeds(name: str, make: Any, keys: int) -> None:
     spec = REGISTRY.get(name)()
@@ -106,6 +108,7 @@ def valid(pick: tiny.Pick, count: int, values: int) -> list[Op]:
     return sorted(ops, key=lambda op: op.invoked)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("values", [3, 1000])
 def test_one_wrong_answer_in_a_right_history_is_found_where_brute_force_finds_it(values: int) -> None:
     spec = REGISTRY.get("register")()

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+
 from engine.checkers._order import candidate_order
 from engine.checkers._replay import replay_error, steps
 from engine.checkers.linearizable import Linearizable
@@ -14,6 +16,7 @@ from tests.support.inputs import tiny
 SPEC: Any = REGISTRY.get("register")()
 
 
+@pytest.mark.slow
 def test_whatever_zones_call_right_has_an_order_that_the_replay_takes() -> None:
     taken = 0
     for seed in range(1500):
@@ -76,6 +79,7 @@ def test_a_long_history_with_cas_is_certified_in_a_moment() -> None:
     assert "certified by replay for 1 of 1 key" in judgement.headline
 
 
+@pytest.mark.slow
 def test_whatever_zones_with_cas_call_right_has_an_order_that_the_replay_takes() -> None:
     spec, taken = REGISTRY.get("cas-register")(), 0
     for seed in range(1500):

@@ -28,6 +28,7 @@ def serial_history(count: int, clients: int, dice: random.Random) -> History:
     return History(sorted(ops, key=lambda op: op.invoked))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["serializable", "strict-serializable"])
 @pytest.mark.parametrize("clients", [2, 10])
 def test_many_transactions_need_no_general_search(

@@ -47,6 +47,7 @@ def agrees(name: str, history: History) -> None:
             assert judgement.verdict is (Verdict.HELD if expected else Verdict.VIOLATED), judgement
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WRITES)
 @settings(max_examples=60, deadline=None)
 @given(pick=tiny.picks())
@@ -54,6 +55,7 @@ def test_the_verdict_is_that_of_brute_force(name: str, pick: tiny.Pick) -> None:
     agrees(name, tiny.transactions(pick, WRITES[name], 4))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WRITES)
 def test_the_verdict_is_that_of_brute_force_on_many_from_seeds(name: str) -> None:
     for seed in range(150):

@@ -111,12 +111,14 @@ def agrees(history: History) -> Verdict:
     return judgement.verdict
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(pick=tiny.picks())
 def test_versions_are_judged_as_by_brute_force(pick: tiny.Pick) -> None:
     agrees(versioned(pick))
 
 
+@pytest.mark.slow
 def test_versions_are_judged_as_by_brute_force_on_many_from_seeds() -> None:
     verdicts = [agrees(versioned(tiny.from_seed(seed))) for seed in range(600)]
     assert min(verdicts.count(verdict) for verdict in (Verdict.HELD, Verdict.VIOLATED)) > 80

@@ -27,6 +27,7 @@ else:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["sock_diag", "proc"])
 def test_the_sockets_that_a_fault_leaves_are_counted_by_dependency_and_state(table, monkeypatch):
     if table == "proc":  # as for a container

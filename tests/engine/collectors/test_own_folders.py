@@ -90,6 +90,7 @@ def logged(pid: int, log: Path, file: str) -> tuple[bool, bool]:
     return bool(trace.location), "code" in row
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "folder", "own", "foreign"),
     [

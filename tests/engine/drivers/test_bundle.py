@@ -6,6 +6,8 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pytest
+
 from engine.drivers._bundle import bundle
 from tests.support.harness.deadline import DEADLINE
 
@@ -16,6 +18,7 @@ list(toxics.REGISTRY)
 """
 
 
+@pytest.mark.slow
 def test_a_bare_python_can_run_the_proxies_of_link_faults(tmp_path: Path) -> None:
     with tarfile.open(fileobj=io.BytesIO(bundle(True)[1])) as archive:
         archive.extractall(tmp_path)

@@ -155,6 +155,7 @@ def test_a_discovered_pod_stays_in_its_cluster(clusters, state, tmp_path, capsys
     assert f"Kubernetes cluster of jobs: {clusters.dev.url} (context dev)" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["use", "rename", "variable", "replace during the run"])
 def test_the_rollback_reaches_the_cluster_of_the_fault(clusters, state, monkeypatch, tmp_path, change):
     monkeypatch.setattr(_in_run, "is_running", lambda: change == "replace during the run")

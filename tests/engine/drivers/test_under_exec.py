@@ -105,6 +105,7 @@ def test_other_destinations_are_untouched_and_a_fault_ends_by_itself(api: Caller
         assert api.call(address)["status"] == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("patience", [DEADLINE, 0])
 def test_a_fault_on_a_name_begins_with_its_lookup(db: Callee, patience: float) -> None:
     """The lookup is slow. A relay that does not wait for it takes the addresses later."""
@@ -168,6 +169,7 @@ def test_what_a_relay_cannot_do_is_refused(api: Caller) -> None:
         build(REGISTRY.get("duplicate"), {"to": "127.0.0.1:1"}).capture(Outgoing(), api.node)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "status", "said"),
     [
@@ -184,6 +186,7 @@ def test_it_ends_as_the_command_ends(command: list[str], status: int, said: str)
     assert (done.returncode, (done.stdout + done.stderr)[: len(said)]) == (status, said)
 
 
+@pytest.mark.slow
 def test_signals_reach_the_command_once() -> None:
     program = """
 import os, signal
@@ -203,6 +206,7 @@ while True:
         until(lambda: processes.status(command) == "gone")
 
 
+@pytest.mark.slow
 def test_the_command_calls_directly_when_its_relay_is_dead(db: Callee) -> None:
     with caller(EXEC) as api:
         with during(api.node, "partition", to=f"127.0.0.1:{db.port}"):
@@ -214,6 +218,7 @@ def test_the_command_calls_directly_when_its_relay_is_dead(db: Callee) -> None:
         assert api.process.wait(DEADLINE) == -signal.SIGTERM
 
 
+@pytest.mark.slow
 def test_the_command_is_killed_when_nothing_is_left_to_answer_its_calls() -> None:
     with started("sh", "-c", "echo $$; exec sleep 900") as process:
         command = processes.identity(int(line(process)))
@@ -224,6 +229,7 @@ def test_the_command_is_killed_when_nothing_is_left_to_answer_its_calls() -> Non
         until(lambda: processes.status(command) == "gone")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("through", [[], ["sh", "-c", '"$@"; exit', "sh"]])
 def test_a_killed_node_is_started_under_exec_again(through: list[str]) -> None:
     (port,) = ports.choose(1)

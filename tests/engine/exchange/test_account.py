@@ -167,6 +167,7 @@ def doubling(level: int) -> Json:
     return {"name": f"t{level}", "steps": [[{"template": f"t{level + 1}"}] * 2]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "documents",
     [
@@ -234,6 +235,7 @@ def mutated(data: Any, dice: random.Random) -> Any:
     return data
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tool", ["Litmus", "Chaos Mesh", "Chaos Toolkit"])
 def test_a_mutated_file_gives_an_experiment_or_a_named_error(tool: str) -> None:
     dice = random.Random(tool)

@@ -14,6 +14,7 @@ from tests.support.programs.recordings import notes_server, save_a_note
 PICTURE = b"\x89PNG\r\n\xff\x00 not a text"
 
 
+@pytest.mark.slow
 @pytest.mark.browser
 def test_a_recording_has_pages_redirects_cookies_and_uploaded_files(tmp_path: Path) -> None:
     (tmp_path / "a.png").write_bytes(PICTURE)
@@ -42,6 +43,7 @@ def test_a_recording_has_pages_redirects_cookies_and_uploaded_files(tmp_path: Pa
     assert PICTURE in base64.b64decode(by_line["POST /files"]["request"]["postData"]["text"])
 
 
+@pytest.mark.slow
 def test_without_the_extra_the_install_command_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "playwright", None)
     monkeypatch.setenv(browser.SETTING, sys.executable)

@@ -185,6 +185,7 @@ def places(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
         yield from places(child, (*path, key))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", sorted(FILES.rglob("*.*")), ids=lambda file: file.name)
 def test_a_file_with_an_odd_value_anywhere_is_read_or_refused_in_words(file: Path) -> None:
     for part in yaml.safe_load_all(file.read_text().replace("\t", " ")):

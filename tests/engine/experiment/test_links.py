@@ -4,6 +4,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from engine.experiment.links import carriers, link_table, preview
 from engine.faults.kill import Kill
 from engine.faults.partition import Partition
@@ -76,6 +78,7 @@ def test_a_preview_says_what_cuts_each_link_or_why_nothing_does() -> None:
     assert cut.by.startswith("not possible: Can't block single ports of n2, or reject its traffic")
 
 
+@pytest.mark.slow
 def test_the_dry_run_prints_the_links_one_by_one(tmp_path: Path) -> None:
     document = {
         "name": "x",

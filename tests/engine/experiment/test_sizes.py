@@ -90,6 +90,7 @@ def test_a_stored_experiment_is_not_measured() -> None:
     assert len(Experiment.from_dict(stored).faults) == 201
 
 
+@pytest.mark.slow
 def test_problems_and_listed_links_grow_in_proportion() -> None:
     crowded = sizes.accept(json.loads(text(faults=[FAULT | {"pause": {"nodes": "n0"}}] * 200)))
     assert len(problems_of(crowded, crowded.targets[0])) < 600
@@ -125,6 +126,7 @@ def test_yaml_has_no_numbers_in_base_60() -> None:
     assert document.load("[22:22, 1:30.5]")[0] == ["22:22", "1:30.5"]
 
 
+@pytest.mark.slow
 def test_a_damaged_experiment_has_a_plan_or_a_named_error(tmp_path: Path) -> None:
     dice = random.Random(1)
     planned = 0
@@ -137,6 +139,7 @@ def test_a_damaged_experiment_has_a_plan_or_a_named_error(tmp_path: Path) -> Non
     assert planned
 
 
+@pytest.mark.slow
 def test_commands_work_within_2_gb_and_without_a_locale(tmp_path: Path) -> None:
     (tmp_path / "pulse.yaml").write_text("# é\n" + PAST["Repeats 43,200,000 times"], "utf-8")
     history = (HISTORIES / "register" / "failed-write.held.jsonl").read_bytes()
@@ -154,6 +157,7 @@ def test_commands_work_within_2_gb_and_without_a_locale(tmp_path: Path) -> None:
         assert (done.returncode, words in done.stdout + done.stderr) == (status, True), done
 
 
+@pytest.mark.slow
 def test_a_crash_at_the_start_is_inconclusive(tmp_path: Path) -> None:
     (tmp_path / "yaml.py").write_text("raise MemoryError")
     command = [sys.executable, "-m", "engine", "run", "e.yaml"]

@@ -218,6 +218,7 @@ def test_the_disk_to_fill_is_the_one_that_a_node_writes_to(tmp_path: Path) -> No
     assert with_data_directory(document, target)["faults"][0]["full-disk"] == {}
 
 
+@pytest.mark.slow
 def test_the_data_directory_of_a_redis_that_writes_nothing_is_the_one_it_works_in(tmp_path: Path) -> None:
     script = "import sys; print(flush=True); sys.stdin.read()"
     with subprocess.Popen(
@@ -236,6 +237,7 @@ def test_the_data_directory_of_a_redis_that_writes_nothing_is_the_one_it_works_i
         child.stdin.close()
 
 
+@pytest.mark.slow
 def test_the_data_directory_of_postgres_is_more_than_the_part_that_it_has_open(tmp_path: Path) -> None:
     (tmp_path / "pg_wal").mkdir()
     script = "import sys; file = open('pg_wal/1', 'w'); print(flush=True); sys.stdin.read()"

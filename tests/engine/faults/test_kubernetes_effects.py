@@ -67,6 +67,7 @@ def experiment(name: str, **values: Any) -> Experiment:
 # Effects
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "values", "figure"),
     [

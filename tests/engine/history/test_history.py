@@ -119,6 +119,7 @@ def test_an_operation_whose_end_was_written_later_is_read_once_and_followed_in_o
     assert [op.outcome for op in ops] == [Outcome.OK, Outcome.OK, Outcome.INFO, Outcome.INFO]
 
 
+@pytest.mark.slow
 def test_many_small_batches_are_read_like_one(tmp_path: Path) -> None:
     small, large = Writer(tmp_path / "small"), Writer(tmp_path / "large")
     for n in range(300):

@@ -49,6 +49,7 @@ def told(checker: Checker, history: History) -> list[dict[str, Any]]:
     return EventFeed(watcher).columns(history.columns)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("checker", "make"), KINDS.values(), ids=KINDS)
 def test_what_is_told_is_what_the_verdict_will_be(checker: Checker, make: Any) -> None:
     caught = violated = 0
@@ -63,6 +64,7 @@ def test_what_is_told_is_what_the_verdict_will_be(checker: Checker, make: Any) -
     assert violated > 5
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(pick=tiny.picks())
 def test_registers_of_unique_values_are_judged_as_at_the_end(pick: tiny.Pick) -> None:

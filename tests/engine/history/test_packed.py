@@ -64,6 +64,7 @@ def file(tmp_path: Path) -> Path:
     return tmp_path / "history"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("packer", PACKERS)
 def test_only_a_piece_is_in_memory(packer: str, file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(packed, "PIECE", 20_000)
@@ -191,6 +192,7 @@ def has_a_verdict_or_a_named_error(file: Path, data: bytes) -> None:
         assert "crashed" not in check(file).judgement.headline, data
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spelling", ["JSON Lines", "JSON, an array", "EDN, a map a line", "jepsen.log"])
 def test_a_damaged_history_has_a_verdict_or_a_named_error(spelling: str, file: Path) -> None:
     samples = [
@@ -202,6 +204,7 @@ def test_a_damaged_history_has_a_verdict_or_a_named_error(spelling: str, file: P
         has_a_verdict_or_a_named_error(file, damaged(text.encode(), dice))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("packer", ["gzip", "zip", "tar", "tar.gz"])
 def test_a_damaged_archive_has_a_verdict_or_a_named_error(packer: str, file: Path) -> None:
     data = PACKERS[packer](SPELLINGS["JSON Lines"][1](events(RIGHT)).encode())

@@ -5,6 +5,8 @@ import subprocess
 import sys
 from contextlib import ExitStack
 
+import pytest
+
 from engine.host import ports, processes, successors
 from tests.support.harness.deadline import until
 
@@ -15,6 +17,7 @@ sys.stdin.read()
 """
 
 
+@pytest.mark.slow
 def test_another_port_or_another_script_is_no_successor(tmp_path):
     port, other_port = ports.choose(2)
     with ExitStack() as stack:

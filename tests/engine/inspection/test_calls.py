@@ -109,6 +109,7 @@ def test_nothing_of_a_watch_outlasts_kill_9() -> None:
         web.communicate()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("word", "in_terminal", "is_worker"),
     [("jobs", False, True), ("worker", True, True), ("shell", True, False)],

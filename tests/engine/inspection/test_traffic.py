@@ -89,6 +89,7 @@ def test_each_protocol_is_a_service_with_all_nodes() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_long_and_dense_chain_of_dependencies_is_ordered() -> None:
     names = [f"s{i}" for i in range(1100)]
     endpoints = [

@@ -103,6 +103,7 @@ def by_url(rows: list[Row], query: dict[str, str]) -> Any:
     return {"items": rows[end - 4 : end], "next": f"/orders?at={end}" if end < len(rows) else None}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("older", [0, 9])
 @pytest.mark.parametrize(
     ("page", "url"),

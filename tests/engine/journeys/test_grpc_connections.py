@@ -139,6 +139,7 @@ def channel_to(port):
     return Channel("127.0.0.1", port, "well.test", Connection())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compression", list(grpc.Compression))
 async def test_large_messages_pass_in_both_directions(compression):
     messages = [bytes([number]) * 3_000_000 for number in range(4)]

@@ -29,6 +29,7 @@ def check(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -
     return run
 
 
+@pytest.mark.slow
 def test_the_command_is_there_and_its_exit_status_is_that_of_the_verdict() -> None:
     file = HISTORIES / "register" / "old-value-again.violated.jsonl"
     done = subprocess.run(
@@ -59,6 +60,7 @@ def test_json_is_one_object_with_a_counterexample(check: Check) -> None:
     assert [op["index"] for op in finding["operations"]] == [0, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", sorted(path.name for path in HISTORIES.iterdir() if path.name in SPECS))
 def test_every_verdict_can_be_certified(check: Check, spec: str) -> None:
     for path in sorted((HISTORIES / spec).glob("*.jsonl")):
@@ -127,6 +129,7 @@ def test_a_history_is_not_exported_over_itself(check: Check, tmp_path: Path) -> 
     assert (status, "--export: Choose a file other than the history" in error) == (3, True)
 
 
+@pytest.mark.slow
 def test_many_histories_are_judged_side_by_side_with_a_table_and_junit(check: Check, tmp_path: Path) -> None:
     held, violated = (f"register/{name}.jsonl" for name in ("failed-write.held", "old-value-again.violated"))
     (tmp_path / "torn.edn").write_text("{:process 0")

@@ -158,6 +158,7 @@ def test_a_pause_in_a_stall_of_this_host_is_in_doubt(tmp_path):
     assert result.cluster.pause.in_doubt
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scene", "verdict", "headline"),
     [
@@ -228,6 +229,7 @@ def test_overwritten_writes_do_not_count_as_checked(tmp_path):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "third", "verdict", "words"),
     [

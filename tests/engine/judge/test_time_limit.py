@@ -27,6 +27,7 @@ def never_ends(*_: Any) -> None:
     signal.pause()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHECKERS.names())
 def test_every_checker_is_stopped(
     name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]

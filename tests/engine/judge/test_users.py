@@ -68,6 +68,7 @@ def test_errors_that_no_fault_explains_are_no_impact(tmp_path: Path, passes: Cal
     assert judged(tmp_path, passes).impact == "unaffected"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("passes", "key", "kept", "broken", "ends"),
     [

@@ -56,6 +56,7 @@ def contradicted(screen, folder):
     return [claim.words for claim in found if claim.contradiction]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", HEADLINES)
 def test_the_first_screen_says_what_the_witness_saw(scenes, name):
     screen = first_screen(judge(scenes / name / "run"))

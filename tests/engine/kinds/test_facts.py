@@ -54,6 +54,7 @@ def is_shared(path: Path) -> bool:
     return not is_own and not name(path).startswith(("engine/kinds/", *NOT_OF_SERVICES))
 
 
+@pytest.mark.slow
 def test_no_shared_module_lists_a_kind() -> None:
     found = [
         f"{name(path)}:{line} has {word!r}"

@@ -40,6 +40,7 @@ def register(port: int, name: bytes, version: int) -> socket.socket:
     return ask(port, b"x" + struct.pack("!HBBHHH", LISTENS, 77, 0, version, 5, len(name)) + name + b"\0\0")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("version", "kind", "form"), [(6, b"v", "!BI"), (5, b"y", "!BH")])
 def test_a_node_is_told_that_it_is_known_and_others_are_sent_to_its_door(
     port: int, version: int, kind: bytes, form: str
@@ -62,6 +63,7 @@ def test_of_a_node_without_a_door_the_port_is_told_that_it_registered(port: int)
         assert answer(port, b"n").endswith(b"name other at port %d\n" % LISTENS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("said", [b"", b"x", b"x\0\0", b"?", b"z\xff"])
 def test_what_is_not_understood_ends_a_connection_and_nothing_else(port: int, said: bytes) -> None:
     assert answer(port, said) in (b"", b"w\1")

@@ -98,6 +98,7 @@ def test_a_timeout_ends_the_whole_process_group(tmp_path: Path) -> None:
     until(lambda: status(child) == "gone")
 
 
+@pytest.mark.slow
 def test_a_command_can_be_interrupted_where_chaosboard_runs_in_the_background() -> None:
     code = (
         "from engine.host.commands import CommandLine; running = CommandLine(['sleep', '600']).start({});"

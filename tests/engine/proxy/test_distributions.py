@@ -30,6 +30,7 @@ def draws(name: str) -> list[float]:
     return [distributions.DISTRIBUTIONS[name](MEAN, SPREAD) for _ in range(DRAWS)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_it_is_distributed_as_it_says(name: str) -> None:
     assert scipy.stats.kstest(draws(name), wanted(name).cdf).pvalue > 0.001

@@ -122,6 +122,7 @@ def test_each_state_of_the_monitoring_gives_the_true_result(cases: tuple, tmp_pa
         list(pool.map(check, cases))
 
 
+@pytest.mark.slow
 def test_a_command_without_a_source_injects_nothing(tmp_path: Path) -> None:
     with scraped(tmp_path) as web:
         result = run(tmp_path, document(web), "")

@@ -55,6 +55,7 @@ def checked(app: Application, given: str = "/") -> Connection:
     return front_page.find(app.service(connection={"path": given}), may_look_around=True).service.connection
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("given", "pages", "others", "path"),
     [
@@ -84,6 +85,7 @@ def test_the_page_for_checks(
     assert checked(app, given).path == path
 
 
+@pytest.mark.slow
 def test_a_management_port_of_the_same_process_is_asked_if_discovery_may(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -90,6 +90,7 @@ def test_a_recording_becomes_a_file_with_a_journey_and_its_store(
     assert stat.S_IMODE(Path("app.har").stat().st_mode) == 0o600
 
 
+@pytest.mark.slow
 def test_without_a_recording_the_page_behind_the_redirect_is_checked(url: str, store: valkey.Server) -> None:
     assert main(["init", url.removeprefix("http://")]) == 0
     file = written()
@@ -121,6 +122,7 @@ def test_a_store_is_found_although_the_watcher_stalls(url: str, monkeypatch: pyt
     assert [each.kind for each in Described.read(Path("app.yaml")).services] == ["http", "redis"]
 
 
+@pytest.mark.slow
 def test_a_journey_that_fails_is_written_with_its_request(
     url: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -130,6 +132,7 @@ def test_a_journey_that_fails_is_written_with_its_request(
     assert written()["journeys"]
 
 
+@pytest.mark.slow
 def test_in_a_terminal_nothing_is_changed_without_a_yes(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stdin, "isatty", lambda: True)
     monkeypatch.setattr("builtins.input", lambda _: "")
@@ -144,6 +147,7 @@ def test_an_existing_file_stays(capsys: pytest.CaptureFixture[str]) -> None:
     assert Path("app.yaml").read_text() == "mine"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("address", "source", "message"),
     [
@@ -184,6 +188,7 @@ def test_the_file_keeps_each_text_and_has_other_hosts_as_comments() -> None:
     assert Described.read(Path("app.yaml")).services[0].depends_on == ("pay.test:443",)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("requests", "body"), [(51, "a=b"), (300, "a=b"), (12, "a=" + "b" * 90_000)], ids=range(3)
 )

@@ -126,12 +126,14 @@ async def test_a_look_that_found_no_free_connection_is_our_own_overload(tmp_path
     assert counts[Status.OVERLOAD] == len(samples) - 2
 
 
+@pytest.mark.slow
 def test_it_is_ready_after_the_first_readings_and_done_after_stop(tmp_path: Path) -> None:
     with child("engine.run.prober", spec(tmp_path, memory())) as prober:
         assert len(load(tmp_path / "samples.bin")) >= 2
         prober.stop()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("timeout", [0.5, 0.08, 0.03])
 def test_checks_that_this_machine_held_up_say_nothing_of_the_node(tmp_path: Path, timeout: float) -> None:
     stalls = tmp_path / "stalls.jsonl"
@@ -160,11 +162,13 @@ async def test_checks_that_were_due_in_a_stall_are_not_sent_in_a_burst_after_it(
     assert fired == [due]
 
 
+@pytest.mark.slow
 def test_it_ends_at_once_when_its_parent_is_gone(tmp_path: Path) -> None:
     with child("engine.run.prober", spec(tmp_path, memory())) as prober:
         assert prober.abandon() == 0
 
 
+@pytest.mark.slow
 def test_a_wrong_spec_is_named(tmp_path: Path) -> None:
     prober = Child("engine.run.prober", spec(tmp_path, memory(), kind="telepathy"))
     assert "there is no probe called 'telepathy'" in prober.errors()

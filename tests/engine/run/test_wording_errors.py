@@ -45,6 +45,7 @@ def test_a_failed_run_has_a_finding_with_any_fault_and_no_optional_parameter(nam
     not_measured(record)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "broken",
     [

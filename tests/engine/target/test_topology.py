@@ -151,6 +151,7 @@ def test_links_picked_by_hand_are_cut_as_they_point() -> None:
     }
 
 
+@pytest.mark.slow
 @given(
     SIZES, SEEDS, st.sampled_from(["halves", "bridge", "majorities-ring", "one-way", "clients-from-nodes"])
 )

@@ -172,6 +172,7 @@ def test_given_variables_win_over_those_of_the_collection() -> None:
     assert read(collection(item()), {"host": "shop.test"}).calls[0].url == "http://shop.test/orders"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -43,6 +43,7 @@ JSON_ANSWERS = {
 }
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize(("sent", "good", "bad"), JSON_ANSWERS.values(), ids=JSON_ANSWERS)
 async def test_a_refusal_in_json_with_status_200_fails(
@@ -62,6 +63,7 @@ TEXT_ANSWERS = {
 }
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize(("content_type", "good", "bad"), TEXT_ANSWERS.values(), ids=TEXT_ANSWERS)
 async def test_a_refusal_in_a_text_with_status_200_fails(
@@ -76,6 +78,7 @@ async def test_a_refusal_in_a_text_with_status_200_fails(
     await assert_refusal_is_known(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("success", ["redirect", "thanks", "form and thanks"])
 async def test_a_form_that_is_shown_again_with_errors_fails(
@@ -97,6 +100,7 @@ async def test_a_form_that_is_shown_again_with_errors_fails(
     await assert_refusal_is_known(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("form_at", ["/new", "/"])
 async def test_a_redirect_back_to_the_form_with_a_message_fails(

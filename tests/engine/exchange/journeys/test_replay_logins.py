@@ -33,6 +33,7 @@ def is_masked(ask: Ask, text: str) -> bool:
     return bool(text[16:] == ask.session.get("secret"))
 
 
+@pytest.mark.slow
 @ALL
 async def test_django_masks_its_token_and_renews_it_at_the_login(
     site: Site, browser: Browser, kind: str
@@ -308,6 +309,7 @@ async def test_one_address_takes_the_login_and_the_action(
     await assert_proved(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 async def test_a_login_is_known_by_its_form_and_fails_with_an_old_password(
     site: Site, browser: Browser, kind: str

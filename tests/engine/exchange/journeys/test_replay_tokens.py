@@ -46,6 +46,7 @@ async def test_a_token_of_a_form_is_good_once(site: Site, browser: Browser, kind
     await assert_proved(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "kind"),
     [

@@ -26,6 +26,7 @@ from tests.engine.exchange.journeys.sites import (
 from tests.engine.journeys.application import Answer
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize(
     ("place", "shape"),

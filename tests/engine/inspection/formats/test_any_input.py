@@ -119,6 +119,7 @@ def doubling(first: str, line: str) -> str:
     return "\n".join([first, *(line.format(n=n + 1, m=n) for n in range(60))])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "error"),
     [
