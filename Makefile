@@ -36,12 +36,12 @@ browser:
 check: _style
 	@$(MAKE) -s -j3 --output-sync _types _rules _quick
 
-# The tests that need no root and no server but Redis.
+# The fast tests that need no root and no server but Redis.
 test: $(TOOLS) $(if $(FAST),,browser)
 	@REDIS_URL= $(MAKE) -s redis
 	@BIN=$(BIN) .ci/test basic $(TESTS)
 
-# All other tests: those with the mark `systems`. PHASE=others, timing or whole runs one of their phases.
+# All other tests: those with the mark `slow` or `systems`. PHASE=slow, others, timing or whole runs one of their phases.
 test-systems: $(TOOLS) browser
 	@REDIS_URL= $(MAKE) -s redis
 	@CI= .ci/package chromium-headless-shell chromium-headless-shell 'a faster run of the browser tests'

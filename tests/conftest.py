@@ -99,6 +99,7 @@ SWEEPS = {
 # In each phase, these files begin first, in this order: begun late, one of them would leave the cores idle at the end.
 LONGEST = (
     "tests/whole/test_main_job.py",
+    "tests/whole/test_scheduled_run.py",
     "tests/engine/run/test_effects.py",
     "tests/whole/test_every_page.py",
     "tests/whole/test_from_discovery_to_verdict.py",  # these three wait for each other's shop

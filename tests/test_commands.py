@@ -14,6 +14,8 @@ from engine import ROOT
 TESTS = """
 import pytest
 def test_plain(): ...
+@pytest.mark.slow
+def test_slow(): ...
 @pytest.mark.browser
 def test_browser(): ...
 @pytest.mark.systems
@@ -37,6 +39,7 @@ def pytest_runtest_call(item):
     assert not failing.exists() or failing.read_text() != name
 """
 PHASES = [
+    ["engine/test_slow", "whole/test_slow"],
     ["engine/test_systems", "engine/test_both"],
     ["engine/test_timing"],
     ["whole/test_timing", "whole/test_systems", "whole/test_both"],
@@ -88,7 +91,7 @@ def test_each_test_belongs_to_one_command(project: Path) -> None:
     assert sorted(make(project, "test")) == everywhere("plain", "browser")
     installed = set((project / "installed").read_text().split())
     assert installed - {"libatomic1"} == {"redis-server", "chromium"}  # the library only on Debian
-    assert sorted(make(project, "test-systems")) == everywhere("systems", "timing", "both")
+    assert sorted(make(project, "test-systems")) == everywhere("slow", "systems", "timing", "both")
 
 
 @pytest.mark.slow

@@ -57,7 +57,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        phase: [others, timing, whole, sweeps]  # see .ci/test
+        phase: [slow, others, timing, whole, sweeps]  # see .ci/test
         exclude:
           - phase: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'sweeps' || 'none' }}
     steps:

@@ -1,7 +1,7 @@
 """A pytest plug-in: `--quick` selects the tests of `make check`, and lets none of them start a process.
 
 It runs the tests of the whole tree, and the folder of tests for each part that has changed: for `engine/judge/`
-that is `tests/engine/judge/`. A test that tries to start a process, or has the mark `slow`, is left to `make test`.
+that is `tests/engine/judge/`. A test that tries to start a process, or has the mark `slow`, is left out.
 """
 
 import re
