@@ -31,7 +31,7 @@ def add_cluster(address: str, by: User) -> tuple[Target, list[str]]:
     if (main := found.main) and main.missing:
         example = example_url(main.service.kind, main.service.nodes[0].address)
         raise Refused(
-            f"{main.service.name} needs its {join(main.missing)}.", f"Enter a URL such as {example}."
+            f"{main.service.name} needs the right {join(main.missing)}.", f"Enter a URL such as {example}."
         )
     if not (main and main.answers):
         raise Unreachable(" ".join(notes) or "The service is not responding.", "Check the address.")

@@ -359,9 +359,7 @@ class _Replay:
                 f"No data check was added: the test data was not found in {join(stores)}. "
                 "Check that the application stores these requests."
             )
-        return (
-            "No data check was added. Add the database with its login, or a request that lists the results."
-        )
+        return "No data check was added. A data check needs a database with its login, or a request that lists the results."
 
     async def find_effects(self) -> str:
         """Adds the places that show the passes, and checks all effects by one more. Returns the error of that."""

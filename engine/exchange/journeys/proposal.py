@@ -26,6 +26,7 @@ from engine.target import Target
 from engine.text import count, join
 
 LOOPBACK = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
+_VERB_PATH = re.compile(r"/(store|ingest|track|collect|send|publish|enqueue)/?$")
 _LOGOUT_PATH = re.compile(r"/(log|sign)[_-]?(out|off)$", re.IGNORECASE)
 
 
@@ -82,12 +83,20 @@ def propose(paste: Paste, service: Target, others: Sequence[Target] = ()) -> Pro
         else next((d for d in steps if d.call.changes_data), steps[0] if steps else None)
     )
     document = {
-        "name": (named and marking.noun(named)) or ("submission" if named and named.writes else "browse"),
+        "name": _name(named),
         "setup": [draft.document(known) for draft in setup],
         "steps": [draft.document(known) for draft in steps],
         "effects": effects,
     }
     return Proposal({key: value for key, value in document.items() if value}, _merged(paste.notes))
+
+
+def _name(draft: Draft | None) -> str:
+    """Reports count by it, as in "3 of 50 orders", so it must be a noun."""
+    if draft is None:
+        return "browse"
+    noun = "" if _VERB_PATH.search(draft.resource) else marking.noun(draft)
+    return noun or ("submission" if draft.writes else "browse")
 
 
 def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Draft]:

@@ -89,7 +89,7 @@ def test_one_node_of_a_cluster_gives_a_kill_of_its_leader_with_a_workload(cleanu
     replica.replicaof("127.0.0.1", port)
     until(lambda: replica.info()["master_link_status"] == "up")
 
-    assert "needs its password. Enter a URL such as redis://" in find(client, f"127.0.0.1:{port}").text
+    assert "needs the right password. Enter a URL such as redis://" in find(client, f"127.0.0.1:{port}").text
     proposed = find(client, replica_url).url
     assert find(client, url).url == proposed
     assert "may not change" in find(member("red"), url).text
