@@ -60,7 +60,8 @@ def delete(team: Team) -> None:
         named = sorted({f"{row._meta.verbose_name} {row}" for row in error.protected_objects})
         rest = f" and {len(named) - 3} more" if len(named) > 3 else ""
         raise Refused(
-            f"{team} is in use by {', '.join(named[:3])}{rest}.", "Move or delete them first."
+            f"{team} is in use by {', '.join(named[:3])}{rest}, so it can't be deleted.",
+            "Move or delete them first.",
         ) from None
 
 

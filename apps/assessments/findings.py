@@ -158,7 +158,8 @@ def as_assessed(row: Finding) -> Found:
     if source := row.sources.filter(is_assessment=True).first():
         return as_named(source, present)
     raise Refused(
-        f"Finding {row.pk} comes from an experiment.", f"Use POST /api/v1/findings/{row.pk}/verify."
+        f"Finding {row.pk} comes from an experiment, so it has no assessment step to repeat.",
+        f"Use POST /api/v1/findings/{row.pk}/verify.",
     )
 
 

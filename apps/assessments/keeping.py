@@ -30,17 +30,21 @@ def end_with_service(target: Target) -> None:
     for assessment in Assessment.objects.filter(state__in=Assessment.ACTIVE).only("involved"):
         if any(service["key"] == target.pk for service in assessment.involved):
             raise Refused(
-                f"{target.name} is part of assessment {assessment.pk}.", "Stop that assessment first."
+                f"{target.name} is part of assessment {assessment.pk}, so it can't be deleted.",
+                "Stop that assessment first.",
             )
     if target.experiments.filter(schedules__isnull=False).exists():
-        raise Refused(f"{target.name} has a scheduled assessment.", "Delete the schedule first.")
+        raise Refused(
+            f"{target.name} has a scheduled assessment, so it can't be deleted.", "Delete the schedule first."
+        )
     if target.runs.listed().exists():
         return  # they keep the service from being deleted
     if Injection.objects.filter(
         Q(run__target=target) | Q(service=target), state__in=Injection.UNFINISHED
     ).exists():
         raise Refused(
-            f"A rollback on {target.name} is not verified.", "Resolve it under Active faults first."
+            f"A rollback on {target.name} is not verified, so the service can't be deleted.",
+            "Resolve it under Active faults first.",
         )
     bulk_actions.delete(Run.objects.filter(target=target))
     target.experiments.exclude(LISTED).delete()

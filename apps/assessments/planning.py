@@ -130,7 +130,8 @@ class _Scope:
             self._allow_on(row, document)
         if len({row.site for row in rows if row.site and row.local}) > 1:
             raise Refused(
-                f"{join([row.name for row in rows])} are controlled from different chaosboard hosts.",
+                f"{join([row.name for row in rows])} are controlled from different chaosboard hosts, so "
+                "they can't be assessed together.",
                 "Use a remote driver.",
             )
 

@@ -38,7 +38,9 @@ def add_cluster(address: str, by: User) -> tuple[Target, list[str]]:
     offered = discovery.offers(found.services)
     own = next((one for one in offered if one.discovered.service.nodes == main.service.nodes), None)
     if own is None:
-        raise Refused("This address belongs to a service that you may not change.", "Ask one of its owners.")
+        raise Refused(
+            "This address belongs to a service that you are not allowed to change.", "Ask one of its owners."
+        )
     rows = {own.name: _saved(own, by)}
     for offer in (one for one in offered if one is not own):
         try:

@@ -57,7 +57,9 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
     wanted = cluster.services or [plain]
     offered = discovery.offers(wanted)
     if not offered or offered[-1].discovered.service.nodes != wanted[-1].service.nodes:
-        raise Refused("This address belongs to a service that you may not change.", "Ask one of its owners.")
+        raise Refused(
+            "This address belongs to a service that you are not allowed to change.", "Ask one of its owners."
+        )
     found, target = offered[-1].discovered, offered[-1].registered
     if problems := rights.problems(privileges(plain.service.connection, "url"), by):
         raise BadInput(problems)

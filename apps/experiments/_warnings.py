@@ -38,8 +38,8 @@ def _lax_limits(experiment: Experiment) -> Iterator[str]:
     times = [t for e in expects for t in (e.users_recover_within, e.recover_within) if t is not None]
     if times and min(times) >= longest:
         yield (
-            f"An outage during the whole {short_time(longest)} fault can't fail the recovery limit of "
-            f"{short_time(min(times))}. Lower it, or {REMEDY}."
+            f"The run would pass even with an outage during the whole {short_time(longest)} fault, given "
+            f"the recovery limit of {short_time(min(times))}. Lower the limit, or {REMEDY}."
         )
     elif not times and not experiment.workload and not any(map(_expects_outage, expects)):
         yield f"This experiment would pass even with an outage during the fault. Set a recovery limit, or {REMEDY}."

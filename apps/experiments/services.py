@@ -256,7 +256,7 @@ def delete_experiment(experiment: Experiment) -> str:
     schedules = [str(row) for row in protected if row._meta.label == "schedules.Schedule"]
     if schedules:
         raise Refused(
-            f"{experiment.name} has schedules: {_listed(schedules)}.",
+            f"{experiment.name} has schedules: {_listed(schedules)}, so it can't be deleted.",
             "Delete the schedule first." if len(schedules) == 1 else "Delete the schedules first.",
         )
     experiment.archived = True

@@ -104,7 +104,7 @@ def _choices(given: Mapping[str, Any]) -> dict[str, str | int]:
     except (TypeError, ValueError):
         limit = -1
     if not LIMITS[0] <= limit <= LIMITS[1]:
-        problems.append(Problem("limit", f"Enter whole seconds from {LIMITS[0]} to {LIMITS[1]}."))
+        problems.append(Problem("limit", f"Enter a whole number of seconds from {LIMITS[0]} to {LIMITS[1]}."))
     if problems:
         raise BadInput(problems)
     return {

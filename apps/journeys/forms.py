@@ -116,7 +116,7 @@ class RequestForm(forms.Form):
     find = _text("Entries in the response", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
     requires = _text(
-        "Requires check", "Another data check that must also find the test ID, for example stored."
+        "Requires check", "Another data check that must also find the test ID, for example “stored”."
     )
     rest = _rest()
 

@@ -75,7 +75,7 @@ def evidence(result: Result) -> Evidence:
     if "exits" in result.measurements and not exits:
         absent.append("No exits or restarts seen.")
     if "logs" not in result.measurements:
-        absent.append("This run has no recording of logs.")
+        absent.append("No logs were recorded for this run.")
     elif not any(row.get("new") for row in logs) and (not logs or any("count" in row for row in logs)):
         absent.append("No new log patterns.")
     return Evidence(groups, absent, [*_gaps("logs", logs), *_gaps("stacks", stacks)])

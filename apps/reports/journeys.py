@@ -77,7 +77,7 @@ def _impacts(faults: Sequence[JourneyUnderFault], lines: dict[str, str]) -> Iter
 
 def _details(fault: JourneyUnderFault) -> str:
     if fault.impact != FAILED and (changed := fault.changed_answers):
-        return f"{changed.count:,} of {changed.total:,} answers had {changed.words}"
+        return f"{changed.count:,} of {changed.total:,} responses had {changed.words}"
     if fault.impact == SLOWER:
         return f"requests took {text.seconds(fault.p50)}"
     if fault.impact != FAILED:

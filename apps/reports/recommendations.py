@@ -109,7 +109,7 @@ def _load(load: Load | None) -> Iterator[Advice]:
 
 def _workload(result: Result, kind: str) -> Iterator[Advice]:
     if result.impact_basis == PROCESS_CHECKS:
-        yield Advice(f"Add a journey whose jobs {result.target} does, to measure delays and lost data.")
+        yield Advice(f"Add a journey that creates jobs for {result.target}, to measure delays and lost data.")
     keeps_data = not why_not_compatible(kinds.of(kind).workload, kind) and not needs_requests(kind)
     if (
         keeps_data

@@ -73,7 +73,7 @@ def attach(run: Run, chunks: Iterable[bytes], filename: str, by: str) -> Attachm
             ]
         )
     if run.attachments.count() >= FILES:
-        raise Refused(f"This report already has {FILES} files.", "Remove one first.")
+        raise Refused(f"This report already has {FILES} files, which is the limit.", "Remove one first.")
     with transaction.atomic():
         row = Attachment.objects.create(run=run, filename=name, size=0, by=by, site=settings.CHAOSBOARD_SITE)
         row.file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -83,9 +83,12 @@ def check(approval: Approval, by: str, typed: str) -> None:
     if environment.typed and typed.strip() != environment.name:
         raise BadInput([Problem("confirm", f"Type {environment} to start the {what}.")])
     if environment.confirmation == Environment.Confirmation.APPROVAL and by == approval.requested_by:
-        raise Refused(f"You requested this {what}.", "Another user must approve it.")
+        raise Refused(f"You requested this {what}, so you can't approve it.", "Another user must approve it.")
     if approval.assessment_id is None and approval.version != approval.version.experiment.current:
-        raise Refused("The experiment has a newer version.", "Start it again.")
+        raise Refused(
+            "The experiment has a newer version than the one that was submitted for approval.",
+            "Start it again.",
+        )
 
 
 def decide(approval: Approval, state: str, by: str) -> None:

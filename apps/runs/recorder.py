@@ -111,7 +111,7 @@ class Recorder:
         if self.lost:
             raise Refused(f"Nothing is injected: {TAKEN_OVER}.")
         if not stored:
-            raise Refused("The database cannot be written, so nothing is injected.", "Check its log.")
+            raise Refused("Can't write to the database, so no fault is injected.", "Check its log.")
 
     def _work(self) -> None:
         try:

@@ -48,7 +48,10 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
         raise Refused(why)
     other_services.checked(version, experiment.target)
     if environment.confirmation:
-        raise Refused(f"Each run in {environment} needs a confirmation.", "Search in another environment.")
+        raise Refused(
+            f"Each run in {environment} needs a confirmation, so a search can't start runs there.",
+            "Search in another environment.",
+        )
     seed = version.document.get("seed") or seed or secrets.token_hex(4)
     name = free_name(f"Weakest point of {experiment.name}"[:190])
     with transaction.atomic():

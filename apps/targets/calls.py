@@ -83,7 +83,9 @@ def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
     for call in reversed(wanted):
         for end in (call.caller, call.called):
             if end.row and not Target.objects.filter(pk=end.row.pk).exists():
-                raise Refused(f"You may not change {end.name}.", "Ask an owner of that service.")
+                raise Refused(
+                    f"You don't have permission to change {end.name}.", "Ask an owner of that service."
+                )
         for end in (call.called, call.caller):
             if end.id not in rows:
                 rows[end.id] = end.row or _save(end, target, by, login if end == wanted[0].called else {})

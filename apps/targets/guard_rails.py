@@ -85,12 +85,13 @@ def _problems_of_foreign(
     if None in foreign and not (instance and instance.entry == described.entry):
         return [
             Problem(
-                "entry", "This address belongs to a service that you may not change. Ask an administrator."
+                "entry",
+                "This address belongs to a service that you are not allowed to change. Ask an administrator.",
             )
         ]
     known = [node.to_engine() for node in instance.nodes.all()] if instance else []
     if new := [node for node in foreign if node and node not in known]:
         what = "the address of a node, or its process or container" if new[0].address else "this worker"
-        why = f"A service that you may not change has {what}. Ask an administrator."
+        why = f"A service that you are not allowed to change has {what}. Ask an administrator."
         return [Problem("nodes", why)]
     return []

@@ -57,7 +57,9 @@ def save_target(
     answer; raises Refused during a run.
     """
     if instance is not None and _has_active_run(instance):
-        raise Refused(f"{instance.name} has an active run.", "Wait until the run ends.")
+        raise Refused(
+            f"{instance.name} has an active run, so it can't be changed now.", "Wait until the run ends."
+        )
     described, own = read(data, instance)
     described = _backends.for_saving(described, instance, from_form=from_form)
     extras.install(described.plug_ins)
@@ -175,7 +177,7 @@ def delete_target(target: Target) -> None:
         names = ", ".join(f"“{name}”" for name in experiments[:5])
         noun = "experiment" if len(experiments) == 1 else "experiments"
         raise Refused(
-            f"{target.name} is in use by {len(experiments)} {noun}: {names}.",
+            f"{target.name} is in use by {len(experiments)} {noun}: {names}, so it can't be deleted.",
             "Delete or change them first.",
         )
     _refuse_while_faulted(target)
@@ -187,7 +189,7 @@ def delete_target(target: Target) -> None:
             target.delete()
     except models.ProtectedError:
         raise Refused(
-            f"{target.name} has runs whose reports still refer to it.",
+            f"{target.name} has runs whose reports still refer to it, so it can't be deleted.",
             "Delete its runs first.",
         ) from None
     release(nodes)
@@ -196,14 +198,16 @@ def delete_target(target: Target) -> None:
 def _refuse_while_faulted(target: Target) -> None:
     """Raises Refused while experiments on other services have faults on this one."""
     if _has_active_run(target):
-        raise Refused(f"{target.name} has an active run.", "Wait until the run ends.")
+        raise Refused(
+            f"{target.name} has an active run, so it can't be changed now.", "Wait until the run ends."
+        )
     uses = target.faulted_by.filter(
         version__experiment__archived=False, version__experiment__target__in=Target.objects.all()
     )  # another team's experiment can't keep a service: its runs are refused from now on
     for use in uses.select_related("version__experiment"):
         if use.version == (experiment := use.version.experiment).current:
             raise Refused(
-                f"Experiment “{experiment}” injects a fault into {target.name}.",
+                f"Experiment “{experiment}” injects a fault into {target.name}, so the service can't be deleted.",
                 "Delete or change that experiment first.",
             )
 

@@ -60,7 +60,7 @@ def store(
         gone.delete()
     _forget_prefetched(target)
     if not Target.objects.filter(pk=target.pk).exists():
-        why = f"You may not change services in {environment}. Ask an administrator."
+        why = f"You don't have permission to change services in {environment}. Ask an administrator."
         raise BadInput([Problem("environment", why)])
     return target
 

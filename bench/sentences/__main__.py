@@ -13,13 +13,21 @@ BOUNDARY = re.compile(r"(?<=[.?])\s+(?=[A-Z‹`*“]|chaosboard)")
 WHOLE = re.compile(r"([A-Z‹`*“]|chaosboard).*[.?]")
 WORD = re.compile(r"‹[^›]*›|\S+")
 MIN_WORDS = 4
+MIN_OWN_WORDS = 2
 CONTEXT_WORDS = 70
 
 
 class Sentence(NamedTuple):
     text: str
     before: str
+    after: str
     passage: Passage
+
+
+def is_sentence(text: str) -> bool:
+    words = WORD.findall(text)
+    own = [word for word in words if word[0].isalpha()]
+    return bool(WHOLE.fullmatch(text)) and len(words) >= MIN_WORDS and len(own) >= MIN_OWN_WORDS
 
 
 def sentences(source: Iterable[Passage]) -> list[Sentence]:
@@ -27,9 +35,11 @@ def sentences(source: Iterable[Passage]) -> list[Sentence]:
     found: dict[str, Sentence] = {}
     for passage in source:
         before = passage.before.split()
-        for text in BOUNDARY.split(" ".join(passage.text.split())):
-            if WHOLE.fullmatch(text) and len(WORD.findall(text)) >= MIN_WORDS:
-                found.setdefault(text, Sentence(text, " ".join(before[-CONTEXT_WORDS:]), passage))
+        texts = BOUNDARY.split(" ".join(passage.text.split()))
+        for number, text in enumerate(texts, 1):
+            if is_sentence(text):
+                after = " ".join([*texts[number:], passage.after]).strip()
+                found.setdefault(text, Sentence(text, " ".join(before[-CONTEXT_WORDS:]), after, passage))
             before += text.split()
     return list(found.values())
 
@@ -50,11 +60,13 @@ def main() -> None:
         sample += chance.sample(candidates, share)
         print(f"{share} of {len(candidates):,} sentences from {group}s")
     print("Users see a real name or number in place of each ‹placeholder›.")
-    for number, (text, before, passage) in enumerate(sample, 1):
+    for number, (text, before, after, passage) in enumerate(sample, 1):
         print(f"\n{number}. {passage.group}: {passage.place}")
         if before:
             print(f"   Before: {before}")
         print(f"   Sentence: {text}")
+        if after and passage.group != "guide":
+            print(f"   After: {after}")
 
 
 if __name__ == "__main__":

@@ -33,6 +33,7 @@ class Passage(NamedTuple):
     place: str
     before: str
     text: str
+    after: str = ""
 
 
 def passages(root: Path) -> Iterator[Passage]:
@@ -87,9 +88,9 @@ def _of_script(place: str, source: str) -> Iterator[Passage]:
 
 
 def _of_module(place: str, source: str) -> Iterator[Passage]:
-    def visit(node: ast.AST, group: str, before: str) -> Iterator[Passage]:
+    def visit(node: ast.AST, group: str, before: str, after: str) -> Iterator[Passage]:
         if text := _text(node):
-            yield Passage(group, place, before, text)
+            yield Passage(group, place, before, text, after)
             return
         called = ast.unparse(node.func) if isinstance(node, ast.Call) else ""
         is_docstring = isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
@@ -100,12 +101,14 @@ def _of_module(place: str, source: str) -> Iterator[Passage]:
         if isinstance(node, ast.AnnAssign | ast.Assign) and "help" in ast.unparse(node):
             field = node.target if isinstance(node, ast.AnnAssign) else node.targets[0]
             before = f"Field `{ast.unparse(field)}`:"
-        for child in ast.iter_child_nodes(node):
-            yield from visit(child, group, before)
+        children = list(ast.iter_child_nodes(node))
+        for number, child in enumerate(children, 1):
+            remedy = " ".join(map(_text, children[number:])) if ERROR.search(called) else ""
+            yield from visit(child, group, before, remedy)
             if isinstance(node, ast.Call | ast.BinOp | ast.Tuple):  # a remedy follows its message
                 before += f" {_text(child)}"
 
-    return visit(ast.parse(source), "page", "")
+    return visit(ast.parse(source), "page", "", "")
 
 
 def _text(node: ast.AST) -> str:

@@ -20,7 +20,7 @@ def own() -> containers.Attrs:
     if engine.scheme == "unix" and not os.path.exists(engine.path):
         raise CannotStart(f"Docker's socket is not mounted. Add -v /var/run/docker.sock:{engine.path}.")
     if engine.scheme == "unix" and not os.access(engine.path, os.W_OK):
-        raise CannotStart(f"User {os.geteuid()} may not use Docker's socket. Add --user 0.")
+        raise CannotStart(f"User {os.geteuid()} is not allowed to use Docker's socket. Add --user 0.")
     with containers.engine(containers.usual_engine(), containers.ACT_TIMEOUT) as api:
         attrs = containers.inspect(api, id)
     if attrs is None:

@@ -111,7 +111,7 @@ def _suggested(recording: Json, service: Target, stores: Sequence[Target]) -> li
     if journeys := [one for one in own if one.paste.calls]:
         return journeys
     raise Refused(
-        "The tests have no request that a journey can repeat.",
+        "Can't create a journey: the recorded tests sent no request that can be replayed.",
         "Run a passing test that creates or reads something.",
     )
 

@@ -208,7 +208,7 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
         return Refused(f"This fault works only on services of type {join(kinds)}.")
     if not node.control:
         return Refused(
-            f"chaosboard knows only the address of {node.name}.",
+            f"chaosboard knows only the address of {node.name}, which is not enough for this fault.",
             "Edit the service and choose the node's process or container.",
             fix=Fix("driver"),
         )

@@ -153,7 +153,9 @@ class Ephemeral(RemoteDriver):
         """The name and the id of the container that faults hit. Raises Refused or Unreachable."""
         if pod["spec"].get("hostNetwork") or pod["spec"].get("hostPID"):
             raise Refused(
-                f"Pod {self._place.name} shares the network or the processes of its host.", "Use agents."
+                f"Pod {self._place.name} shares the network or the processes of its host, so the "
+                "fault could affect the whole host.",
+                "Use agents.",
             )
         name = containers.application(pod, self.local["pod"].get("container") or _entered(pod))
         if id := containers.running_id(pod, name):

@@ -101,7 +101,8 @@ class Mongodb(Driver):
         except _Rejected as error:
             if error.code == UNAUTHORIZED:
                 raise Refused(
-                    f"The user may not make {node.name} step down.", "Grant it the role clusterManager."
+                    f"The MongoDB user lacks the privilege to make {node.name} step down.",
+                    "Grant it the role clusterManager.",
                 ) from None
         return {"address": address, "me": hello.me, "to": to, "others": others, **members.captured}
 

@@ -48,7 +48,9 @@ class Mysql(MysqlStore, Driver):
             if channels is None:
                 raise Refused(f"Can't see whether {node.name} is a replica.", _grant(member))
             if not channels:
-                raise Refused(f"{node.name} is not a replica.", "Select the followers.")
+                raise Refused(
+                    f"{node.name} is not a replica, so it can't be detached.", "Select the followers."
+                )
             names = [channel.name for channel in channels if channel.receiver == "Yes" and channel.applies]
             if not names:
                 raise Refused(f"{node.name} is not replicating.", "Start its source and its replication.")
@@ -114,7 +116,9 @@ def _set_receivers(captured: Captured, channels: list[str], *, runs: bool) -> No
 
 
 def _lacks_privileges(node: Node, member: Member) -> Refused:
-    return LacksRight(f"Can't detach {node.name}: the user may not control replication.", _grant(member))
+    return LacksRight(
+        f"Can't detach {node.name}: the database user is not allowed to control replication.", _grant(member)
+    )
 
 
 def _grant(member: Member) -> str:

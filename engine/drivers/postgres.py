@@ -175,7 +175,9 @@ def _refuse_another(servers: Servers, node: Node, me: str, main: int) -> None:
     except (OSError, ValueError, IndexError):
         runs = 0
     if runs != main:
-        raise Refused(f"{processes.short(main)} is not the server of {data}, which answers at {me}.")
+        raise Refused(
+            f"{processes.short(main)} is not the PostgreSQL server that uses {data} and listens at {me}."
+        )
     if Path(node.control_params.get("pid_file") or "/").resolve() == own.resolve():
         raise Refused(
             f"{own} is the server's own pid file, which chaosboard would overwrite on restart.",

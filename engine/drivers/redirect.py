@@ -60,7 +60,9 @@ class Redirect(QueuedPackets):
         networks.inside(f"/proc/{pids[0]}/ns/net", nft.refuse_unreadable)
         port = _port(node, networks.listening(pids, pids[0]))
         if port in networks.lifelines(pids[0]):
-            raise Refused(f"Port {port} of {node.name} is needed to reach this host or chaosboard.")
+            raise Refused(
+                f"Port {port} of {node.name} is needed to reach this host or chaosboard, so chaosboard won't redirect it."
+            )
         host, _ = split_address(node.own_address)
         addresses = networks.addresses(f"/proc/{pids[0]}/ns/net")
         if not addresses:

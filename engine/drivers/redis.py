@@ -56,7 +56,7 @@ class Redis(RedisStore, Driver):
         sentinels = servers.watching(me)
         if sentinels and (to or back):
             raise Refused(
-                f"Sentinels of {node.name} choose the next primary themselves.",
+                f"Sentinels of {node.name} choose the next primary themselves, so you can't choose it.",
                 "Leave out `to` and `back`.",
             )
         if back and _is_in_cluster(servers, me):
@@ -109,7 +109,7 @@ class Redis(RedisStore, Driver):
         me = servers.address_of(node)
         role = servers.role(me)
         if role[0] != "slave":
-            raise Refused(f"{node.name} is not a replica.", "Select the followers.")
+            raise Refused(f"{node.name} is not a replica, so it can't be detached.", "Select the followers.")
         _require_rights_to_attach(servers, node, me)
         return {"me": me, "primary": at(role[1], role[2]), **servers.captured, **servers.watching(me)}
 

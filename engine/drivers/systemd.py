@@ -282,7 +282,8 @@ class Systemd(Driver):
             raise Refused(why)
         if foreign := _at_run_time(unit):
             raise Refused(
-                f"{unit['Id']} has limits that were set at run time: {foreign[0]}.", "Remove them first."
+                f"{unit['Id']} has limits that were set at run time: {foreign[0]}. The fault could overwrite them.",
+                "Remove them first.",
             )
         return {"unit": unit["Id"], "before": {name: unit[shown] for name, shown in LIMITS.items()}}
 

@@ -50,7 +50,10 @@ class ClockSkew(_ClockFault):
     def capture(self, driver: Any, node: Node) -> Captured:
         if is_container(driver):
             if self.clock == "monotonic" or self.rate != 1:
-                raise Refused("In a container, only the wall clock can be set, at its usual speed.")
+                raise Refused(
+                    "In a container, only the wall clock can be shifted. "
+                    "You can't change its speed, or shift the monotonic clock."
+                )
             return self.capture_running(driver, node)
         if self.clock == "wall":
             return self.capture_wall(driver, node, self.rate)

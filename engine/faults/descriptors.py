@@ -62,7 +62,7 @@ class Descriptors(Fault):
                     "Run chaosboard as that user, or as root with CAP_SYS_RESOURCE.",
                 ) from None
         if not limits:
-            raise Unreachable(f"The processes of {node.name} have ended.")
+            raise Unreachable(f"The processes of {node.name} have ended, so their limits can't be changed.")
         return {"family": family, "limits": limits, "low": low}
 
     def inject(self, driver: Any, node: Node, captured: Captured, mark: str, until: float) -> None:

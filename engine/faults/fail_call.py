@@ -50,7 +50,10 @@ class FailCall(_LinkFault):
     def __post_init__(self) -> None:
         super().__post_init__()
         if self.each and (self.call or not self.to):
-            raise ValueError("`each` tests all calls to one service. Set `to`, and remove `call`.")
+            raise ValueError(
+                "`each` needs `to` and can't be combined with `call`, because it tests all calls to one "
+                "service. Set `to`, and remove `call`."
+            )
         if given := [name for name in ("only", "skip", "continues") if vars(self)[name] and not self.each]:
             raise ValueError(f"{given[0]} works only with `each`. Set each: true, or name one `call`.")
 

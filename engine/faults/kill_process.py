@@ -44,7 +44,8 @@ class KillProcess(Fault):
         if not victims:
             if is_main:
                 raise Refused(
-                    f"“{self.process}” is the main process of {node.name}.", "Use the fault `kill` instead."
+                    f"“{self.process}” is the main process of {node.name}, and this fault only kills other processes.",
+                    "Use the fault `kill` instead.",
                 )
             raise _NotYet(
                 f"No process “{self.process}” runs in {node.name}.",

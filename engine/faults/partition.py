@@ -71,7 +71,7 @@ class Partition(_PacketFault):
         "auto",
         help=(
             "Whether isolated nodes also lose Sentinels or Patroni's etcd: cut, keep or auto. "
-            "auto cuts unless links or ports are set."
+            "With auto, that link is cut unless `links` or `ports` is set."
         ),
         choices=("auto", "cut", "keep"),
     )

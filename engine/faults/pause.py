@@ -31,7 +31,7 @@ class Pause(Fault):
         captured = super().capture(driver, node)
         if driver.unpaused(captured).gone is False:
             raise Refused(
-                f"{node.name} was paused outside chaosboard.",
+                f"{node.name} was paused outside chaosboard, so chaosboard won't pause or resume it.",
                 "Resume it first.",
             )
         return captured

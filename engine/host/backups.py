@@ -98,7 +98,8 @@ class Aside:
         fill(self.directory, taken)
         if differing(manifest(self.directory), manifest(taken, sync=True)):
             raise EngineError(
-                f"{self.directory} changed while it was copied.", "Check that the node is stopped."
+                f"{self.directory} changed while it was copied, so the backup is not reliable.",
+                "Check that the node is stopped.",
             )
         os.rename(taken, self.kept)
 

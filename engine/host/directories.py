@@ -34,7 +34,10 @@ def check(directory: Path, largest: float) -> int:
             "Name the directory within it that holds the data.",
         )
     if not os.access(directory.parent, os.W_OK | os.X_OK) or _foreign(directory):
-        raise Refused(f"{directory} belongs to another user.", "Run chaosboard as that user, or as root.")
+        raise Refused(
+            f"{directory} belongs to another user, so chaosboard can't change it.",
+            "Run chaosboard as that user, or as root.",
+        )
     size = size_of(directory)
     if size > largest:
         raise Refused(f"{directory} holds {_bytes(size)}, more than {_bytes(largest)}.", "Raise `largest`.")

@@ -166,7 +166,10 @@ def _unbind(pid: int, mark: str) -> None:
             return
         mount = mounts.pop(ours[-1])
         if any(other.target == mount.target for other in mounts[ours[-1] :]):
-            raise EngineError(f"Something else was mounted over {mount.target}.", "Unmount that first.")
+            raise EngineError(
+                f"Something else was mounted over {mount.target}, so chaosboard can't remove its own mount.",
+                "Unmount that first.",
+            )
         if libc.umount2(mount.target.encode(), _DETACH | _NOFOLLOW) < 0:
             _fail(f"{mount.target} cannot be unmounted")
 

@@ -133,11 +133,11 @@ def _missing_rights() -> Refused | None:
     if not Path("/proc/self/ns/net").exists():
         return Refused("This fault needs Linux.", "Put chaosboard's link proxy in front of the node instead.")
     if remedy := container_flags.remedy(container_flags.NETWORK):
-        return Refused("Network faults need more rights.", remedy)
+        return Refused("Network faults need more privileges.", remedy)
     if standing.holds(_NET_ADMIN):
         return None
     if os.geteuid() == 0:
-        return Refused("Network faults need more rights.", "Give chaosboard the capability NET_ADMIN.")
+        return Refused("Network faults need more privileges.", "Give chaosboard the capability NET_ADMIN.")
     fix = Fix("root", installation.up_as_root(state.root()))
     return Refused("Network faults need root.", "Run chaosboard as root.", fix=fix)
 

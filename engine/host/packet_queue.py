@@ -142,7 +142,7 @@ def refusal() -> Refused | None:
     if (refused := networks.refusal()) or available():
         return refused
     return Refused(
-        "This kernel has no packet queues.",
+        "This kernel has no packet queues, which this fault needs.",
         "Load the module nft_queue, and restart chaosboard.",
         fix=Fix("install", "modprobe -a nfnetlink_queue nft_queue"),
     )

@@ -377,7 +377,8 @@ def send(process: Identity, signal_number: signal.Signals) -> None:
         return
     except PermissionError:
         raise Refused(
-            f"{describe(process['pid'])} belongs to another user.", "Run chaosboard as that user."
+            f"{describe(process['pid'])} belongs to another user, so chaosboard can't change it.",
+            "Run chaosboard as that user.",
         ) from None
 
 

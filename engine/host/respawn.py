@@ -69,7 +69,10 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
     except (psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
         raise Unreachable(f"There is no process with pid {pid}.", "Enter its current pid.") from None
     except psutil.AccessDenied:
-        raise Refused(f"{describe(pid)} belongs to another user.", "Run chaosboard as that user.") from None
+        raise Refused(
+            f"{describe(pid)} belongs to another user, so chaosboard can't change it.",
+            "Run chaosboard as that user.",
+        ) from None
     if not launch["argv"]:
         raise Refused(f"{describe(pid)} has no command line, so chaosboard would not be able to restart it.")
     if not restart_command and (first := start_directory.of(argv, environ, launch["cwd"])) != launch["cwd"]:

@@ -135,7 +135,10 @@ class Sites:
                     f"Journeys speak HTTP/1.1, but {name} is set to HTTP/2 only.", "Turn that setting off."
                 )
             if not (origins := _origins(service)):
-                raise Refused(f"{name} has no node with a port.", "Send the journey to another service.")
+                raise Refused(
+                    f"{name} has no node with a port, so it can't receive requests.",
+                    "Send the journey to another service.",
+                )
             self._of_services[name] = Site(name, service.connection, origins, self._connections)
         return self._of_services[name]
 
@@ -145,7 +148,7 @@ class Sites:
             return own
         if (origin, ca, verify) not in self._others:
             if len(self._others) >= MAX_HOSTS:
-                raise Refused(f"The journey was sent to more than {MAX_HOSTS} hosts.")
+                raise Refused(f"The journey was sent to more than {MAX_HOSTS} hosts, which is the limit.")
             known = there.connection if (there := self.service_at(origin)) else Connection()
             self.quotable &= there is None or there.quotable
             connection = Connection(ca=ca or known.ca, verify=verify and known.verify)

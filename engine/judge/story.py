@@ -180,7 +180,7 @@ def _circle(cycle: list[CycleEdge]) -> Iterable[str]:
     for edge in cycle:
         yield f"{edge['why']}, so T{edge['from']} must have come before T{edge['to']}."
     if len(cycle) == 2:
-        yield "Each must have come before the other, so no order is possible."
+        yield "Each transaction must have come before the other, so no order is possible."
     else:
         yield f"The cycle ends at T{cycle[0]['from']} again, so no order of the {len(cycle)} is possible."
 
@@ -233,8 +233,8 @@ def _unordered(finding: Finding, seen: Counterexample, moment: Moment) -> Iterab
     if is_read(last):
         where = f"key {finding['key']}" if finding.get("key") is not None else "it"
         yield (
-            f"For that answer {where} had to hold {value(last['result'])} at some moment from "
-            f"{moment(last['invoked'])} to {moment(last['completed'])}."
+            f"For that result to be correct, {where} had to hold {value(last['result'])} at some moment "
+            f"from {moment(last['invoked'])} to {moment(last['completed'])}."
         )
     number = len(seen.operations)
     before = ", whatever was there before" if "whatever" in finding.get("why", "") else ""
@@ -330,9 +330,9 @@ def _queued(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable[
         return
     yield from _plainly({"kind": ""}, seen, moment)
     yield {
-        "unexpected": "{v} came out, and {why}.",
-        "duplicated": "{v} came out more often than it was added.",
-        "out of order": "{v} came out before the one that had gone in first.",
+        "unexpected": "{v} was dequeued, and {why}.",
+        "duplicated": "{v} was dequeued more often than it was enqueued.",
+        "out of order": "{v} was dequeued before an item that was enqueued earlier.",
         "not empty": "The queue had items during the whole call.",
     }[finding["kind"]].format(
         v=value(finding.get("value")),

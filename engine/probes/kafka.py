@@ -149,7 +149,7 @@ class _Session(Session, Leads):
         known = await self.client.metadata([])
         broker, self.coordinator = self.coordinator, None
         if broker is None and (broker := await groups.coordinator(self.client, known, group)) is None:
-            return untested(f"there is no group {group}, or the user may not describe it")
+            return untested(f"there is no group {group}, or the Kafka user is not allowed to describe it")
         lag = await groups.lag(self.client, known, broker, group, self.probe.topic)
         self.coordinator = broker
         if lag is None:

@@ -126,7 +126,9 @@ class Orders:
     def _succeed(self, command: Sequence[str], folder: str) -> Answer:
         """Lets another program go on with the links, as soon as this order is answered."""
         if self._files is None:
-            raise Refused("This link proxy was started by hand.", "Start it again.")
+            raise Refused(
+                "This link proxy was started by hand, so chaosboard won't replace it.", "Start it again."
+            )
         if not self._loop.priority.usual:
             raise Refused("A fault is active on a link.", "Try again when it is rolled back.")
         lock, orders = self._files

@@ -67,7 +67,9 @@ class InterventionHandler:
             raise Refused(f"A run can be extended by at most {seconds(MAX_EXTENSION)} in total.")
         if extension.what == RECOVERY:
             if not self.recovering:
-                raise Refused("The run is not in its recovery phase.")
+                raise Refused(
+                    "The run is not in its recovery phase, so the recovery timeout can't be extended."
+                )
             self.recovery_timeout += extension.seconds
             line = "the recovery may take"
         else:

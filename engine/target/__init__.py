@@ -366,7 +366,8 @@ def _entry(value: object, kind: str, where: str, problems: list[Problem]) -> str
             raise ValueError("Enter one address, as in 127.0.0.1:5000.")
         if kind == WORKER:
             raise ValueError(
-                "A worker does not accept connections. Remove the entry address, or change the type."
+                "A service of type worker has no port, so it can't have an entry address. "
+                "Remove the entry address, or change the type."
             )
         split_address(split_entry(entry)[0])
     except ValueError as error:

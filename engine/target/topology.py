@@ -126,7 +126,8 @@ class Topology:
         names = [node.name for node in target.nodes]
         if CLIENTS in names:
             raise Refused(
-                f"A node of {target.name} has the name {CLIENTS}.", "Rename the node before you block links."
+                f"A node of {target.name} has the name {CLIENTS}, which is reserved in partitions.",
+                "Rename the node before you block links.",
             )
         if len(names) < (least := KINDS[self.kind].least):
             have = count(len(names), "node")

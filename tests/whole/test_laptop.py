@@ -96,4 +96,7 @@ def test_a_missing_flag_is_named(docker_engine: DockerEngine, command: list[str]
     del command[command.index("--user") : command.index("--user") + 2]
     command[-2:] = [f"--entrypoint={sys.executable}", "chaosboard", "-m", "chaosboard.laptop"]
     ended = subprocess.run(["docker", "-H", docker_engine.url, *command[1:]], capture_output=True, text=True)
-    assert (ended.returncode, ended.stderr) == (1, "User 10001 may not use Docker's socket. Add --user 0.\n")
+    assert (ended.returncode, ended.stderr) == (
+        1,
+        "User 10001 is not allowed to use Docker's socket. Add --user 0.\n",
+    )

@@ -85,7 +85,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     page.get_by_label("max p99 for users").clear()
     page.locator("[name=expect_users_recover_after_rollback]").clear()
     page.get_by_label("users recover within").fill("10m")
-    expect(page.locator("#warnings")).to_contain_text("can't fail the recovery limit of 10 min")
+    expect(page.locator("#warnings")).to_contain_text("given the recovery limit of 10 min")
     page.reload()  # the draft has it all
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("heading", name="the shop dies")).to_be_visible()

@@ -30,11 +30,15 @@ def check() -> None:
     with everything():
         states = dict(of_demo().values_list("pk", "demo"))
     if editable(Target, states) != set(states):
-        raise Refused("You are not an owner of all demo services.", "Ask an administrator to remove them.")
+        raise Refused(
+            "You are not an owner of all demo services, so the demo data can't be removed.",
+            "Ask an administrator to remove them.",
+        )
     is_busy = any(not system.has_ended for system in progress.read(settings.CHAOSBOARD_STATE))
     if is_busy or Target.Demo.ON in states.values():
         raise Refused(
-            "The demo is still running.", f"Press Ctrl-C in its terminal, run “{UP}”, and reload this page."
+            "The demo is still running, so its data can't be removed.",
+            f"Press Ctrl-C in its terminal, run “{UP}”, and reload this page.",
         )
     with everything():
         _refuse_while_in_use(set(states))
@@ -43,12 +47,21 @@ def check() -> None:
 def _refuse_while_in_use(keys: set[int]) -> None:
     runs = Run.objects.hitting(keys)
     if run := runs.filter(state__in=Run.ACTIVE).first():
-        raise Refused(f"Run {run.pk} still uses a demo service.", "Wait until the run ends.")
+        raise Refused(
+            f"Run {run.pk} still uses a demo service, so the demo data can't be removed.",
+            "Wait until the run ends.",
+        )
     if Injection.objects.filter(run__in=runs, state__in=Injection.UNFINISHED).exists():
-        raise Refused("A rollback in the demo is not verified.", "Resolve it under Active faults first.")
+        raise Refused(
+            "A rollback in the demo is not verified, so the demo data can't be removed.",
+            "Resolve it under Active faults first.",
+        )
     for assessment in Assessment.objects.filter(state__in=Assessment.ACTIVE).only("involved"):
         if any(service["key"] in keys for service in assessment.involved):
-            raise Refused(f"Assessment {assessment.pk} uses a demo service.", "Stop the assessment first.")
+            raise Refused(
+                f"Assessment {assessment.pk} uses a demo service, so the demo data can't be removed.",
+                "Stop the assessment first.",
+            )
 
 
 def remove() -> None:

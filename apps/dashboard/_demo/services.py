@@ -34,7 +34,8 @@ def turn_on(documents: Sequence[TargetDocument]) -> None:
     names = [document["name"] for document in documents]
     if taken := Target.objects.filter(name__in=names, demo="").first():
         raise Refused(
-            f"Your own service is already called “{taken}”.", "Rename that service, and restart the demo."
+            f"Your own service is already called “{taken}”, and the demo needs that name.",
+            "Rename that service, and restart the demo.",
         )
     try:
         register(documents)

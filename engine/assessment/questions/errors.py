@@ -21,7 +21,7 @@ class Errors(Question):
             )
             raise Refused(f"Errors can be injected only into HTTP and gRPC, not into {service.kind}.", remedy)
         if service.connection.tls and not subject.at_caller:
-            raise Refused(f"TLS hides the requests to {service.name}.")
+            raise Refused(f"TLS hides the requests to {service.name}, so chaosboard can't make them fail.")
         return [
             [subject.timing.sampled(f"{service.kind}-abort", subject.calls, 10, detected=subject.is_optional)]
         ]

@@ -32,7 +32,9 @@ class Moved(Question):
         # A container gets a new address whatever the TTL of its name says.
         ttl = max(map(_ttl, names), default=0) if subject.is_live and not _is_contained(service) else 0
         if ttl > MAX_TTL:
-            raise Refused(f"{caller.name} may keep the address of {service.name} for its TTL of {ttl} s.")
+            raise Refused(
+                f"{caller.name} may keep the address of {service.name} for its TTL of {ttl} s, which is too long to test."
+            )
         passes = max(3, math.ceil(min(10, 2 * subject.timing.rate)))
         longest = max(PATIENCE, ttl + 5) + math.ceil(passes / subject.timing.rate)
         # Good passes show nothing where a fallback hides the refused calls.

@@ -43,7 +43,8 @@ class ReadOnly(Question):
         if why_not_supported(service.nodes[0], Sessions):
             if service.connection.tls:
                 raise Refused(
-                    f"TLS hides the writes to {service.name}.", "Test against an address without TLS."
+                    f"TLS hides the writes to {service.name}, so chaosboard can't make them fail.",
+                    "Test against an address without TLS.",
                 )
             return [[in_proxy]]
         if service.connection.tls:

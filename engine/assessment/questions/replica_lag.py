@@ -21,7 +21,9 @@ class ReplicaLag(Question):
             return []
         if not any(map(reads_back, subject.journeys)):
             remedy = 'After the step that writes, add a GET with `contains: "{mark}"`.'
-            raise Refused("No journey reads what it has just written.", remedy)
+            raise Refused(
+                "No journey reads what it has just written, so stale reads can't be detected.", remedy
+            )
         return [
             [subject.timing.sampled("detach-replica", {"nodes": "followers" if is_cluster else "all"}, 10)]
         ]

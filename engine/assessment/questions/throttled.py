@@ -25,7 +25,7 @@ class Throttled(Question):
         if service.kind not in SPEAKS_HTTP:
             return []
         if service.connection.tls and not subject.at_caller:
-            raise Refused(f"TLS hides the requests to {service.name}.")
+            raise Refused(f"TLS hides the requests to {service.name}, so chaosboard can't make them fail.")
         parameters = subject.calls | REJECTIONS[service.kind]
         return [
             [subject.timing.sampled(f"{service.kind}-abort", parameters, 5, detected=subject.is_optional)]

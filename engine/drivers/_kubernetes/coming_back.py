@@ -64,7 +64,8 @@ def refuse_signal(signal: str) -> None:
     if signal not in ("KILL", "TERM"):
         raise Refused(
             f"Kubernetes can end a pod only with KILL or TERM, not with {signal}.",
-            "Install chaosboard's agents in the cluster, or set the driver's `image`.",
+            "To send other signals, install chaosboard's agents in the cluster, or set the driver's "
+            "`image` to the chaosboard image.",
         )
 
 

@@ -22,7 +22,7 @@ def of_pod(api: Api, pod: Object) -> list[PodEvent]:
     try:
         events = api.every(Place("events", namespace), fields=f"involvedObject.uid={uid}")
     except Refused:
-        why = f"The credentials may not list events in namespace {namespace}."
+        why = f"The Kubernetes credentials lack permission to list events in namespace {namespace}."
         raise Refused(why, "Bind the role chaosboard-view to chaosboard's account.") from None
     return [_read(event) for event in events]
 

@@ -149,7 +149,7 @@ def open_session(api: Api, captured: Captured, command: Sequence[str], *, stdin:
     except websocket.WebSocketBadStatusException as error:
         if error.status_code == 403:
             raise Refused(
-                f"The credentials may not get and create pods/exec in namespace {captured['namespace']}.",
+                f"The Kubernetes credentials lack permission to get and create pods/exec in namespace {captured['namespace']}.",
                 "Grant it with a Role or ClusterRole.",
             ) from None
         raise Unreachable(f"No command could be run in the pod {captured['pod']}: {error}.") from None

@@ -38,7 +38,7 @@ def follow(api: Api, pod: Object, container: str, stream: LogStream) -> None:
             )
         except Exception as error:
             if status(error) == 403:
-                why = f"The credentials may not get pods/log in namespace {namespace}."
+                why = f"The Kubernetes credentials lack permission to get pods/log in namespace {namespace}."
                 raise Refused(why, "Bind the role chaosboard-logs to chaosboard's account.") from None
             raise in_words(error, api.host, "GET", place, "log") from None
         stream.write_stamped(lines_of(f"pod {name}", stream.body(answer)))

@@ -40,7 +40,10 @@ def capture(api: Api, pod: Object, container: str) -> Captured:
     marks.refuse_other({"kind": at.resource[:-1], **owner})
     living = [member for member in members if not pods.ending(member)]
     if len(set(map(_revision, living))) > 1:
-        raise Refused(f"A rollout of {at.name} is under way.", "Try again when it has finished.")
+        raise Refused(
+            f"A rollout of {at.name} is under way, so chaosboard can't start another.",
+            "Try again when it has finished.",
+        )
     return {
         "namespace": at.namespace,
         "workload": [at.resource, at.name],

@@ -79,7 +79,7 @@ class LogFiles:
         try:
             self._tails[key] = Tail(path, link, key, from_start=self._is_started and is_new)
         except PermissionError:
-            self.problem = f"chaosboard may not read {path}. Give chaosboard's user read access."
+            self.problem = f"chaosboard is not allowed to read {path}. Give chaosboard's user read access."
         except OSError:
             return False
         return key in self._tails

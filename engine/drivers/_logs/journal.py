@@ -40,5 +40,6 @@ def _require_access(command: list[str], user: bool) -> None:
         raise Refused("This host keeps no journal.", "Name the log files under `logs`.")
     if b"insufficient permissions" in done.stderr or (b"not seeing messages" in done.stderr and not user):
         raise Refused(
-            "chaosboard may not read the journal.", "Add chaosboard's user to the group systemd-journal."
+            "chaosboard is not allowed to read the journal.",
+            "Add chaosboard's user to the group systemd-journal.",
         )

@@ -25,7 +25,7 @@ MIN_VERSION = 130_000  # before version 13, a standby needs a restart to follow 
 def capture(servers: Servers, name: str, me: str) -> Captured:
     """Raises Refused where the node follows nobody over TCP, or could not follow again."""
     if not servers.is_standby(me):
-        raise Refused(f"{name} is not a standby.", "Select the followers.")
+        raise Refused(f"{name} is not a standby, so it can't be detached.", "Select the followers.")
     _require_rights(servers, name, me)
     primary = servers.sender_of(me)
     if primary is None:
@@ -59,7 +59,7 @@ def _require_rights(servers: Servers, name: str, me: str) -> None:
     granted = "SELECT has_parameter_privilege('primary_conninfo', 'ALTER SYSTEM')"
     if is_superuser != "on" and not (int(version) >= 150_000 and servers.ask(me, granted)[0][0]):
         raise LacksRight(
-            f"Can't detach {name}: the login may not ALTER SYSTEM.",
+            f"Can't detach {name}: the login is not allowed to run ALTER SYSTEM.",
             "Log in as a superuser. Managed services usually don't allow that.",
         )
 

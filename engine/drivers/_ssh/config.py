@@ -70,7 +70,8 @@ class Copies:
         self.left -= len(data)
         if self.left < 0 or len(self.originals) >= MAX_FILES:
             raise Unreachable(
-                f"Can't read {file}: more than {MAX_FILES} files or {MAX_BYTES:,} bytes in all."
+                f"Can't read {file}: together with its includes, it has more than {MAX_FILES} files "
+                f"or {MAX_BYTES:,} bytes in all."
             )
         return data.decode(encoding_of(data), "replace").replace("\0", "")
 

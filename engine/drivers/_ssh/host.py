@@ -230,7 +230,7 @@ async def _look(connection: Any, place: Place) -> HostFacts:
     if tuple(host["version"]) < MIN_PYTHON:
         version = ".".join(map(str, host["version"]))
         raise Unreachable(
-            f"{place.python} on {place} is Python {version}; the engine needs 3.11 or newer.",
+            f"{place.python} on {place} is Python {version}; chaosboard needs 3.11 or newer.",
             "Install a newer Python there, and enter its path in the ssh driver's `python` setting.",
         )
     return host

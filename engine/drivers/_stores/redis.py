@@ -22,7 +22,7 @@ PROBES: tuple[tuple[str | int, ...], ...] = (
 class RedisStore:
     def capture_lock(self, node: Node, table: str, database: str) -> Captured:
         if table:
-            raise Refused("Redis has no tables.", "Leave `table` empty to pause all writes.")
+            raise Refused("Redis has no tables to lock.", "Leave `table` empty to pause all writes.")
         servers = Servers(node.connection)
         me = servers.address_of(node)
         try:
@@ -58,7 +58,7 @@ class RedisStore:
                 continue
             return False
         raise Refused(
-            "Can't see whether writes wait: the login may not PUBLISH, EVAL or PFCOUNT.",
+            "Can't see whether writes wait: the login is not allowed to run PUBLISH, EVAL or PFCOUNT.",
             "Grant +publish and the channel &chaosboard.",
         )
 

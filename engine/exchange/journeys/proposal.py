@@ -116,7 +116,9 @@ def _drafts(paste: Paste, service: Target, others: Sequence[Target]) -> list[Dra
                 drafts.append(page)
             drafts.append(draft)
         for name in multipart.stand_ins(draft.body) if draft.kind == "multipart" else ():
-            paste.note(call.place, f"Field {name} uses a placeholder file.")
+            paste.note(
+                call.place, f"The upload field {name} sends a small dummy file instead of the original."
+            )
         if call.tls and not draft.to:
             paste.note(
                 call.place,

@@ -65,7 +65,7 @@ class Needs:
                 else "No service type uses this template."
             )
         if not self.about(target):
-            raise Refused("For services with a leader.")
+            raise Refused("This template is only for services with a leader.")
         if len(target.nodes) < self.nodes:
             raise Refused(f"Needs {count(self.nodes, 'node')}.", f"Add nodes to {target.name}.")
         if self.requests and not sends_requests(target.kind):
@@ -133,7 +133,8 @@ class Template:
             self.needs.refuse_unless(aim.target)
         if self.needs.effects and EFFECTS not in aim.conditions:
             raise Refused(
-                "Needs a journey with a data check.", "Add such a journey to the service that users call."
+                "This template needs a journey with a data check.",
+                "Add such a journey to the service that users call.",
             )
         document = self._promised(aim)
         if aim.dependents is not None and any(isinstance(e, dict) for e in document.get("watch", ())):
@@ -176,11 +177,11 @@ class Template:
             document["workload"] = {kinds.of(target.kind).workload: workload[usual]}
         if any(why_not_compatible(name, target.kind) for name in document.get("workload") or ()):
             raise Refused(
-                f"Needs a workload to find lost writes, but no workload supports type {target.kind}."
+                f"This template needs a workload to find lost writes, but no workload supports type {target.kind}."
             )
         if lacks_requests(target) and document.get("workload") and self.promises:
             raise Refused(
-                "Needs a workload to find lost writes.",
+                "This template needs a workload to find lost writes.",
                 f"Edit {target.name} and add the requests that write and read data.",
             )
         return document
@@ -236,7 +237,7 @@ def _refuse_without_clients(target: Target, dependents: Sequence[Target]) -> Non
     """Raises Refused where no check would show what happens to the requests that reach `target`."""
     if not dependents:
         raise Refused(
-            f"Needs a service that depends on {target.name}.",
+            f"This template needs a service that depends on {target.name}.",
             "Add its load balancer or an application that uses it, and set the dependency.",
         )
     if not any(sends_requests(service.kind) or service.journeys for service in dependents):
@@ -247,10 +248,11 @@ def _only_connect(services: Sequence[Target]) -> Refused:
     names = join([service.name for service in services])
     if all(service.kind == WORKER for service in services):
         return Refused(
-            f"The health checks of {names} send no requests.", "Use this template on a service with a port."
+            f"The health checks of {names} send no requests, so they can't show the impact of this fault.",
+            "Use this template on a service with a port.",
         )
     return Refused(
-        f"The health checks of {names} only open a connection.",
+        f"The health checks of {names} only open a connection, so they can't show the impact of this fault.",
         "Choose a type that sends requests, such as http.",
     )
 

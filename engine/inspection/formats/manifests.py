@@ -184,7 +184,7 @@ def _member(
     served.sort(key=lambda container: containers.sidecars_last(container["name"].text))
     way = min(_ways(workload, served, fronts, reading), key=lambda way: way.rank, default=None)
     if way and way.auxiliary:
-        reading.note(name, f"Port {way.port} may not be for clients, and no Service exposes another port.")
+        reading.note(name, f"Port {way.port} might not be for clients, and no Service exposes another port.")
     words = [word.text for key in ("command", "args") for word in served[0][key].entries()]
     is_worker = not fronts and workers.is_named_worker([name, *words])
     if not fronts and not is_worker:

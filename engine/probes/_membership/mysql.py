@@ -67,7 +67,7 @@ async def _in_group(member: Member) -> Membership | None:
 async def _in_replication(member: Member) -> Membership:
     channels = await member.channels()
     if channels is None:
-        raise Lost("the user may not see the status of replication")
+        raise Lost("the database user is not allowed to see the status of replication")
     members = [*(channel.source for channel in channels), *await _replicas(member)]
     if not (members or await member.is_followed()):
         return Membership()

@@ -92,7 +92,7 @@ def test_one_node_of_a_cluster_gives_a_kill_of_its_leader_with_a_workload(cleanu
     assert "needs the right password. Enter a URL such as redis://" in find(client, f"127.0.0.1:{port}").text
     proposed = find(client, replica_url).url
     assert find(client, url).url == proposed
-    assert "may not change" in find(member("red"), url).text
+    assert "are not allowed to change" in find(member("red"), url).text
     assert Target.objects.get().nodes.count() == 2
 
     choices = client.get(proposed).wsgi_request.GET.dict()

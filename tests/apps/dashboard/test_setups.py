@@ -117,7 +117,7 @@ def test_a_secret_of_the_host_needs_its_right(notes: Notes) -> None:
 def test_other_teams_and_roles_are_refused(application: Application) -> None:
     page = find(member("blue"), application.address).url
     other = member("red")
-    assert "may not change" in find(other, application.address).text
+    assert "are not allowed to change" in find(other, application.address).text
     assert other.get(page).status_code == 404
     assert find(member("blue", Role.OPERATOR), application.address).status_code == 403
     assert Target.objects.count() == 1

@@ -32,7 +32,7 @@ def test_one_click_on_the_page_of_a_service_starts_a_template(ada: Client, order
     start = f"/services/{orders.pk}/templates/node-paused/start/"
     page = ada.get(f"/services/{orders.pk}/").content.decode()
     assert f'action="{start}"' not in page
-    assert "Needs a service that depends on orders." in page
+    assert "This template needs a service that depends on orders." in page
     make_target("shop").depends_on.add(orders)
     page = ada.get(f"/services/{orders.pk}/").content.decode()
     assert f'action="{start}"' in page
@@ -56,7 +56,9 @@ def test_an_earlier_experiment_that_lacks_a_promised_limit_is_not_started(
 def test_a_dependent_behind_a_tcp_balancer_counts(orders: Target) -> None:
     balancer = make_target("balancer", kind="tcp")
     balancer.depends_on.add(orders)
-    assert why_not("node-paused", orders).startswith("The health checks of balancer only open a connection.")
+    assert why_not("node-paused", orders).startswith(
+        "The health checks of balancer only open a connection, so they can't show the impact of this fault."
+    )
     make_target("shop").depends_on.add(balancer)
     assert not why_not("node-paused", orders)
 
@@ -133,7 +135,9 @@ def test_a_saved_template_keeps_the_limits_of_dependents(orders: Target) -> None
     watch = [{"service": "dependents", "expect": {"availability_during_faults": ">= 99%"}}]
     saved = offers.save_template(save_experiment(kill_document(watch=watch), by="ada"), "ada")
     assert saved.good.endswith("For dependents: availability ≥ 99% during faults.")
-    assert why_not(f"own-{saved.pk}", orders).startswith("Needs a service that depends on orders.")
+    assert why_not(f"own-{saved.pk}", orders).startswith(
+        "This template needs a service that depends on orders."
+    )
     make_target("shop").depends_on.add(orders)
     assert offers.document_from(f"own-{saved.pk}", orders)["watch"] == watch
 
@@ -175,7 +179,7 @@ def test_the_journeys_of_a_service_make_templates_fit_its_neighbors(orders: Targ
     for target in (api, worker, orders):
         target.nodes.update(control="process", control_params={"pid": victim.pid})
     orders.needed_by.add(api, worker)
-    assert why_not("worker-killed", api).startswith("Needs a journey with a data check.")
+    assert why_not("worker-killed", api).startswith("This template needs a journey with a data check.")
     register([{**front.to_engine().to_dict(), "depends_on": ["api"], "journeys": [ORDER]}])
     for page in (api, worker):
         made = offers._named("worker-killed", page, rehearse=False)

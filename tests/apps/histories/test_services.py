@@ -120,8 +120,8 @@ def test_the_initial_value_is_found_out_or_said() -> None:
         ({"checker": "me"}, "checker: 'me' is not one of"),
         ({"level": "high"}, "level: 'high' is not one of"),
         ({"initial": "0" * 201}, "initial: has 201 characters"),
-        ({"limit": "soon"}, "limit: Enter whole seconds from 1 to 3600"),
-        ({"limit": 0.5}, "limit: Enter whole seconds"),
+        ({"limit": "soon"}, "limit: Enter a whole number of seconds from 1 to 3600"),
+        ({"limit": 0.5}, "limit: Enter a whole number of seconds"),
     ],
 )
 def test_bad_choices_are_answered_at_their_field(given: dict[str, object], says: str) -> None:

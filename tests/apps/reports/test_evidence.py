@@ -53,7 +53,7 @@ def test_a_run_of_an_earlier_release_has_its_exits_and_claims_nothing_of_logs(ad
     exits = [{"service": "orders", "node": "n1", "at": 1.0, "back_at": None}]
     run = finished(stored=result(measurements={"exits": exits}))
     shown = words(admin_client.get(f"/runs/{run.pk}/report/").text)
-    assert "n1 ended orders · no restart seen This run has no recording of logs." in shown
+    assert "n1 ended orders · no restart seen No logs were recorded for this run." in shown
 
 
 @pytest.mark.parametrize("state", ["clean", "unverified", "stuck"])
@@ -76,7 +76,7 @@ def test_a_broken_service_points_to_active_faults_only_if_there_is_one(
     stored = result(faults=[FAULT | {"state": state, "text": ""}], evidence=[broken], clean=False)
     page = admin_client.get(f"/runs/{finished(stored=stored).pk}/report/").text
     card = page.partition('id="rollback"')[2].partition("</section>")[0]
-    assert ("Each fault is rolled back" in card) is ("Open active faults" not in card) is (state == "clean")
+    assert ("All faults were rolled back" in card) is ("Open active faults" not in card) is (state == "clean")
 
 
 @pytest.mark.slow

@@ -146,7 +146,7 @@ def test_nothing_is_injected_before_the_database_knows_of_it(monkeypatch) -> Non
         patch.setattr(transitions, "store", store)
         patch.setattr(recorder, "STORE_TIMEOUT", 0.05)
         patch.setattr(recorder, "CLOSE_TIMEOUT", 0.05)
-        with Recorder(run, after=1) as recording, pytest.raises(Refused, match="nothing is injected"):
+        with Recorder(run, after=1) as recording, pytest.raises(Refused, match="no fault is injected"):
             recording([fault(2)])
     assert not recording.complete
 

@@ -93,7 +93,10 @@ def test_it_leads_to_no_system_of_another_team(client: Client) -> None:
     client.force_login(factories.user())
     sent = json.dumps(document("127.0.0.1:9", "127.0.0.1:1", force=True))
     answer = client.post("/api/v1/services", sent, "application/json")
-    assert ("belongs to a service that you may not change" in answer.text, "secret" in answer.text) == (
+    assert (
+        "belongs to a service that you are not allowed to change" in answer.text,
+        "secret" in answer.text,
+    ) == (
         True,
         False,
     )

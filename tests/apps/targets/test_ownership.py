@@ -20,7 +20,7 @@ from tests.support.servers.addresses import state
 
 __all__ = ["start", "state"]
 pytestmark = pytest.mark.django_db
-REFUSAL = "you may not change"
+REFUSAL = "you are not allowed to change"
 
 
 @pytest.fixture

@@ -164,7 +164,10 @@ def test_the_table_of_an_effect_is_locked_and_the_plan_says_whom_that_hits():
 
 def test_replicas_lag_only_for_a_journey_that_reads_its_write():
     gaps = {(gap.dependency, gap.question): gap.reason for gap in plan_of().not_tested}
-    assert gaps["queue", "replica-lag"] == "No journey reads what it has just written."
+    assert (
+        gaps["queue", "replica-lag"]
+        == "No journey reads what it has just written, so stale reads can't be detected."
+    )
     assert "replica-lag" in plan_of(steps=READ_BACK).step("queue").asked
 
 

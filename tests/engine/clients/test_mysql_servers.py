@@ -204,7 +204,7 @@ def lag(pair: Pair) -> int:
 
 
 def test_a_detached_replica_lags_and_stays_a_replica(pair: Pair, state: Path) -> None:
-    with pytest.raises(Refused, match=r"may not control replication\. Grant REPLICA"):
+    with pytest.raises(Refused, match=r"is not allowed to control replication\. Grant REPLICA"):
         prepared(state, pair.target(APP), "n2", "detach-replica")
     with pytest.raises(Refused, match="n1 is not a replica"):
         prepared(state, pair.target(ROOT), "n1", "detach-replica")
@@ -274,7 +274,7 @@ def test_a_user_who_only_sees_replication_is_refused_before_the_fault(pair: Pair
         f"CREATE USER watcher; GRANT {privilege} ON *.* TO watcher; INSERT INTO lab.numbers VALUES (1)",
     )
     until(lambda: sql(pair.replica, "SELECT n FROM lab.numbers"))
-    with pytest.raises(Refused, match="may not control replication"):
+    with pytest.raises(Refused, match="is not allowed to control replication"):
         prepared(state, pair.target({"user": "watcher"}), "n2", "detach-replica")
 
 

@@ -340,7 +340,7 @@ def test_a_host_without_python_or_with_an_old_one_is_told_in_words(sshd: Sshd) -
         "like": ["linux", "mips64", "glibc"],
         "kept": [],
     }
-    assert "is Python 3.9; the engine needs 3.11" in why(**sshd.driver(local=local, python=says(sshd, seen)))
+    assert "is Python 3.9; chaosboard needs 3.11" in why(**sshd.driver(local=local, python=says(sshd, seen)))
     other = why(**sshd.driver(local=local, python=says(sshd, {**seen, "version": [3, 11]})))
     assert "its platform differs from" in other
     assert "apt-get install python3-psutil" in other

@@ -87,7 +87,7 @@ def test_without_journeys_the_dependency_itself_gets_the_fault() -> None:
 
 @pytest.mark.parametrize(("template", "page"), [("response-lost", "pay"), ("worker-killed", "mailer")])
 def test_a_template_that_counts_effects_needs_one(template: str, page: str) -> None:
-    with pytest.raises(Refused, match="Needs a journey with a data check"):
+    with pytest.raises(Refused, match="This template needs a journey with a data check"):
         fit(template, page, **WITHOUT_JOURNEYS)
 
 

@@ -131,17 +131,22 @@ def test_a_template_uses_the_first_faults_that_the_drivers_can_inject() -> None:
 @pytest.mark.parametrize(
     ("name", "target", "dependents", "missing"),
     [
-        ("cache-gone", service("redis"), [], "Needs a service that depends on api."),
-        ("backend-fails", service(), [], "Needs a service that depends on api."),
+        ("cache-gone", service("redis"), [], "This template needs a service that depends on api."),
+        ("backend-fails", service(), [], "This template needs a service that depends on api."),
         (
             "backend-fails",
             service(),
             [service("tcp", name="lb")],
-            "The health checks of lb only open a connection.",
+            "The health checks of lb only open a connection, so they can't show the impact of this fault.",
         ),
         ("node-paused", service(nodes=1), [service(name="web")], "Needs 2 nodes."),
-        ("clock-jumps", service("tcp"), [], "The health checks of api only open a connection."),
-        ("leader-fails", service("ceph-mon"), [], "Needs a workload to find lost writes"),
+        (
+            "clock-jumps",
+            service("tcp"),
+            [],
+            "The health checks of api only open a connection, so they can't show the impact of this fault.",
+        ),
+        ("leader-fails", service("ceph-mon"), [], "This template needs a workload to find lost writes"),
         ("database-crashes", replace(service("redis"), max_down=0.5), [], "would hit 2 of 2 nodes"),
         ("slow-database", service("postgres", driver={"memory": {}}), [service(name="web")], "a proxy"),
     ],

@@ -374,7 +374,7 @@ def test_a_command_that_cannot_be_run_is_told(
 ) -> None:
     captured = db.capture_exec(NODE)
     server.denied = {("create", "pods/exec")}
-    with pytest.raises(Refused, match="may not get and create pods/exec in namespace shop"):
+    with pytest.raises(Refused, match="lack permission to get and create pods/exec in namespace shop"):
         db.execute(captured, "m1", ["true"], [], 5)
     server.denied = set()
     with pytest.raises(

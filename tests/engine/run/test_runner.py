@@ -299,7 +299,7 @@ def test_a_sick_system_is_not_hurt(folder: Path, monkeypatch: pytest.MonkeyPatch
 def test_a_listener_that_refuses_prevents_the_injection(folder: Path) -> None:
     def refuse(event: Event) -> None:
         if event.data.get("state") == "injecting":
-            raise Refused("The database cannot be written, so nothing is injected.")
+            raise Refused("Can't write to the database, so no fault is injected.")
 
     result = perform(folder, Heard(refuse))
     assert result.ending == "failed"
@@ -386,7 +386,7 @@ TWICE = [
 
 
 def test_a_node_is_hurt_twice_at_once_only_where_that_is_said(folder: Path) -> None:
-    with pytest.raises(BadInput, match="n2 would get kill and pause at the same time"):
+    with pytest.raises(BadInput, match="n2 would get the faults kill and pause at the same time"):
         perform(folder, Heard(), faults=TWICE)
     heard = Heard()
     result = perform(folder, heard, faults=TWICE, together=True)

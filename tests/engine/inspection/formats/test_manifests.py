@@ -81,7 +81,7 @@ def test_a_named_port_tells_the_kind_and_a_headless_service_leads_to_it() -> Non
         ("{port: 53, protocol: UDP}", "till", "Port 53/udp of front skipped: checks need TCP."),
         ("{port: 80, targetPort: web}", "till", "no container has the port `web`"),
         ("", "till", "The Service front has no ports."),
-        ("{port: 9102, name: metrics}", "front.default.svc:9102", "Port 9102 may not be for clients"),
+        ("{port: 9102, name: metrics}", "front.default.svc:9102", "Port 9102 might not be for clients"),
     ],
 )
 def test_a_service_without_a_port_for_clients_is_named(ports: str, address: str, note: str) -> None:
