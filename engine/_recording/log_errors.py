@@ -8,7 +8,7 @@ from typing import Any
 from engine import _frames
 from engine.clock import now_ns
 from engine.collectors import REGISTRY, WatchedNode
-from engine.collectors._records.known_secrets import NodeSecrets, revealed
+from engine.collectors._postmortem import NodeSecrets, revealed
 from engine.errors import EngineError
 from engine.json_object import Json
 from engine.target import Node, Target

@@ -69,7 +69,8 @@ class ApplicationRow(ServiceRow):
         rest = [s for s in self.services if s.id not in shown and len(self.services) > 1]
         if any(service.status or service.defects for service in rest):
             return count(len(rest), "more service")
-        labels = {s.id: f"{s.label} (the service)" if s.label == self.label else s.label for s in rest}
+        namesake = self.label if self.defects else None  # its line would contradict the application's row
+        labels = {s.id: f"{s.label} (the service)" if s.label == namesake else s.label for s in rest}
         groups = {
             "up, with no open defects.": [labels[s.id] for s in rest if s.tested_at],
             "up, but not tested.": [labels[s.id] for s in rest if not s.tested_at],

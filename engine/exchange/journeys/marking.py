@@ -67,7 +67,7 @@ def mark(steps: Sequence[Draft], paste: Paste) -> Marked | None:
     )  # or passes overwrite the mark
     chosen = named[:1] + best
     for draft, value in chosen:
-        put(steps, draft, value, everywhere=paste.kind != "openapi")
+        put(steps, draft, value, everywhere=paste.kind != "openapi", as_mark=True)
     if not chosen and any(draft.writes for draft in steps):
         to_do = f"No field seems to accept free text. Put {MARK} into a field to find lost and duplicated requests."
         paste.note("", Reason(to_do, Cause.UNPROVED))
@@ -92,9 +92,12 @@ def unique(value: Value) -> str:
     return f"{MARK}@{text.partition('@')[2]}" if _EMAIL.fullmatch(text) else text if MARK in text else MARK
 
 
-def put(drafts: Sequence[Draft], draft: Draft, old: Value, *, everywhere: bool = True) -> None:
+def put(
+    drafts: Sequence[Draft], draft: Draft, old: Value, *, everywhere: bool = True, as_mark: bool = False
+) -> None:
     """Makes a value of `draft` unique, and all that repeat it: in fields, in URLs in any spelling, in kept entries."""
-    new, is_name = unique(old), old.where != "body"
+    new = MARK if as_mark and random_ids.template(old.text) else unique(old)
+    is_name = old.where != "body"
     draft.replace(old, new)
     if not spelling(old.text) or PLACEHOLDER.search(old.text):
         return

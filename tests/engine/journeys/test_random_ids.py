@@ -2,6 +2,7 @@ import pytest
 
 from engine._recording.corrections import unique
 from engine._recording.script import Script
+from engine.exchange.journeys import Paste, marking
 from engine.experiment import journeys
 from engine.journeys._passes import random_ids
 
@@ -34,3 +35,9 @@ def test_a_journey_may_still_keep_a_value_under_the_name_of_a_format():
     steps = [{"post": "/orders", "keep": {"ulid": "id"}}]
     effects = [{"name": "stored", "get": "/orders/{ulid}", "by": "ulid", "times": "at-least-once"}]
     assert journeys.read({"name": "order", "steps": steps, "effects": effects}).effects
+
+
+def test_a_reference_that_looks_like_an_id_still_carries_the_test_id():
+    script = Script({"name": "order", "steps": [{"post": "/orders", "json": {"ref": "00f067aa0ba902b7"}}]})
+    marking.mark(script.steps, Paste("curl", []))
+    assert script.document()["steps"][0]["json"] == {"ref": "{mark}"}
