@@ -269,7 +269,7 @@ def test_lost_writes_lead_to_what_makes_that_store_keep_them() -> None:
     lost = report(verdict="violated", operations={"acknowledged": 9, "lost": 3})
     assert "min-replicas-to-write" in words(lost)
     assert "check how many replicas have it" in words(lost)
-    assert "synchronous_commit" in words(lost, "postgres")
+    assert "synchronous_standby_names" in words(lost, "postgres")
 
 
 @pytest.mark.parametrize(("checker", "told"), [("set", True), ("bank", False)])

@@ -49,7 +49,7 @@ def test_each_finding_has_an_example_without_technical_names(name):
             "list-append/read-skew",
             "client 1 ran a transaction on n2 that saw 1 in key x and did not see 1 in key y.",
         ),
-        ("list-append/dirty-write", "Key x got 1 before 2. Key y got 2 before 1."),
+        ("list-append/dirty-write", "Key x was written with 1 before 2. Key y was written with 2 before 1."),
         ("set/lost", "client 0 read all data on n1, and 2 was missing."),
     ],
 )
