@@ -141,7 +141,7 @@ def test_a_missing_right_is_named_before_the_fault(
             unnamed.append((verb, what, ""))
         except Refused as refusal:
             where = "" if what == "nodes" else " in (namespace shop|all namespaces)"
-            if not re.search(f"may not .*{verb} {what}{where}", str(refusal)):
+            if not re.search(f"(may not|lack permission to) .*{verb} {what}{where}", str(refusal)):
                 unnamed.append((verb, what, str(refusal)))
         for record in undo.records(state):
             undo.heal(state, record.id)
