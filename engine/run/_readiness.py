@@ -3,11 +3,11 @@
 import time
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Protocol, runtime_checkable
 
 import numpy as np
 
 from engine.clock import NS, now_ns
-from engine.faults.rolling_restart import RollingRestart
 from engine.judge.node_recovery import Lane
 from engine.judge.readings import of_node
 from engine.run.window import FaultWindow
@@ -15,6 +15,17 @@ from engine.samples import LineTail, Samples, Tail
 from engine.text import limit
 
 POLL_INTERVAL = 0.05  # seconds
+
+
+@runtime_checkable
+class WaitsForHealth(Protocol):
+    """A sequential fault with these parameters, in seconds."""
+
+    @property
+    def pause(self) -> float: ...
+
+    @property
+    def back_within(self) -> float: ...
 
 
 class Readiness:
@@ -27,7 +38,7 @@ class Readiness:
     def wait(self, window: FaultWindow, node: str) -> str:
         """Returns why no further node may restart, or "" when the node is healthy or the fault is over."""
         fault, service = window.step.fault, window.step.service or self._target
-        if not isinstance(fault, RollingRestart):
+        if not isinstance(fault, WaitsForHealth):
             return ""
         lanes = [lane for lane in self._lanes if (lane.service, lane.node_name) == (service, node)]
         must_rejoin = service == self._target and node in self._members
