@@ -17,6 +17,7 @@ class Case:
     workload: str = "set"
     options: Json = field(default_factory=dict)  # of the workload
     weak: tuple[str, ...] = ()  # settings of the servers in the first run
+    baseline: str = "5s"
 
     @property
     def name(self) -> str:
@@ -35,9 +36,18 @@ def cut(system: servers.Servers, setting: str, seconds: int, **client: object) -
     )
 
 
-def stale(system: servers.Servers, setting: str) -> Case:
-    options = {"clients": 6, "rate": "400/s", "keys": 2, "read_from": "replicas"}
-    return Case(system, "stale-read", setting, {"linearizable": True}, workload="register", options=options)
+def stale(system: servers.Servers, setting: str, *weak: str) -> Case:
+    options = {"clients": 6, "rate": "600/s", "keys": 2, "read_from": "replicas"}
+    return Case(
+        system,
+        "stale-read",
+        setting,
+        {"linearizable": True},
+        workload="register",
+        options=options,
+        weak=weak,
+        baseline="20s",
+    )
 
 
 def unisolated(system: servers.Servers) -> Case:
@@ -82,7 +92,7 @@ CASES = (
     ),
     unisolated(servers.Postgres(nodes=1)),
     cut(servers.Patroni(), "synchronous_mode", 35),
-    slow(servers.Patroni(synchronous=True), "primary_start_timeout", 15),
+    slow(servers.Patroni(synchronous=True), "primary_start_timeout", 8),
     slow(
         servers.Patroni(synchronous=True),
         "ttl",
@@ -94,7 +104,7 @@ CASES = (
     ),
     crash(servers.Mariadb(), FLUSH, f"{FLUSH}=0"),
     unisolated(servers.Mariadb()),
-    stale(servers.Galera(), "wsrep_sync_wait"),
+    stale(servers.Galera(), "wsrep_sync_wait", f"{FLUSH}=0"),  # quick commits make a stale read likelier
     crash(servers.Mysql(nodes=1), FLUSH, f"{FLUSH}=0"),
     unisolated(servers.Mysql(nodes=1)),
     crash(servers.Mongodb(nodes=1), "w", w="1"),
@@ -107,5 +117,4 @@ CASES = (
         servers.Rabbitmq(nodes=1), "x-queue-type", workload="queue", queue_type="classic", persistent=False
     ),
     crash(servers.Opensearch(nodes=1), "index.translog.durability", durability="async", number_of_replicas=0),
-    cut(servers.Kafka(), "acks", 25, acks="1"),
 )

@@ -74,7 +74,7 @@ def _run(
         "targets": services,
         "steady_state": [{"probe": {case.servers.kind: {}}, "every": "500ms", "timeout": "3s"}],
         "workload": {case.workload: options},
-        "baseline": "5s",
+        "baseline": case.baseline,
         "faults": list(case.faults),
         "recovery": {"timeout": "180s"},
         "expect": case.expect,

@@ -156,10 +156,6 @@ class Etcd(Lab):
         self.cluster.launch(self.cluster.servers)
 
 
-class Kafka(Lab):
-    kind = "kafka"
-
-
 class Rabbitmq(Lab):
     kind = "rabbitmq"
 

@@ -69,6 +69,7 @@ class Rabbitmq(Kind):
             "when you declare a queue",
             syntax="{}: {}",
             note="An existing queue can't change its type.",
+            is_proven=True,
         ),
         Safeguard(
             ("slow-detection",),

@@ -204,8 +204,6 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
     replaced = not alone and bool(result.leader_changes)
     violated = {e.name.removeprefix(own) for e in result.expectations if e.verdict is Verdict.VIOLATED}
     detect, took = recovery.time_to_detect, recovery.time_to_recover_from_injected
-    is_other = recovery.probe != result.user_recovery.probe  # then the run has another recovery time
-    slow = f"Recovery {f'of {subject or result.target} ' if is_other else ''}took {text.seconds(took)}"
     if "recovers" in violated and took is None and recovery.journey:
         yield Advice(
             f"Check that your clients replace broken connections. Journey {subject} did not recover."
@@ -213,18 +211,17 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
     elif "recovers" in violated and took is None:
         yield Store(result, kind).advice("no-recovery").followed_by("The service did not recover on its own.")
     elif "recovers" in violated and single:
-        yield Advice(f"Speed up the restart, or add a node for failover. {slow}.")
+        yield Advice("Speed up the restart, or add a node for failover.")
     elif "recovers" in violated and replaced:
         yield _slow_failover(result, kind)
     elif "recovers" in violated and result.leadership and not alone:
         yield _no_takeover(result, kind)
     elif "recovers" in violated:
-        yield Advice(f"Let another node take over, or restart sooner. {slow}.")
+        yield Advice("Let another node take over, or restart sooner.")
     elif NEW_LEADER in violated and not alone:
         yield _slow_failover(result, kind) if has_failed_over(result) else _no_takeover(result, kind)
     elif replaced and took and detect is not None and took > 4 * max(detect, 0.25) and recovery.broken:
-        yield Advice(
-            f"Detected after {text.seconds(detect)}, recovered after {text.seconds(took)}. Speed up the failover."
-        )
+        advice = _slow_failover(result, kind)
+        yield advice if advice.changes else Advice("For a shorter outage, check what delays the failover.")
     if "availability" in violated and not alone:
         yield Advice("Let clients retry on another node to hide most of the outage.")

@@ -306,7 +306,7 @@ def test_a_single_node_gets_no_advice_about_others() -> None:
         operations={"attempted": 0, "acknowledged": 0, "lost": None},
     )
     words = [tip.words for tip in advice(slow, "postgres", (), nodes=["db"])]
-    assert words[0] == "Speed up the restart, or add a node for failover. Recovery took 9.00 s."
+    assert words[0] == "Speed up the restart, or add a node for failover."
     assert not [tip for tip in words if "another node" in tip or "partition" in tip or "writes" in tip]
 
 
