@@ -6,7 +6,7 @@ from engine import proxy
 from engine.lab.cluster import servers_in
 from tests.support.dashboard.board import Board, Command, clear
 
-pytestmark = pytest.mark.systems
+pytestmark = [pytest.mark.systems, pytest.mark.usefixtures("only_shop")]
 
 
 def test_the_next_start_stops_the_demos_servers_and_pauses_its_services(tmp_path):
@@ -23,8 +23,10 @@ def test_the_next_start_stops_the_demos_servers_and_pauses_its_services(tmp_path
 
         Command(state, board.port).wait_for("Press Ctrl-C")
         assert "The demo is off" in board.client.get("/").text
-        assert {service["paused"] for service in board.api("GET", "services")["items"]} == {True}
+        assert {service["paused"] for service in board.api("GET", "services")["services"]} == {True}
         assert not proxy.call(state, {"do": "hello"})["links"]
-        assert not [process for name in ("etcd", "valkey", "shop") for process in servers_in(state / "demo" / name)]
+        assert not [
+            process for name in ("etcd", "valkey", "shop") for process in servers_in(state / "demo" / name)
+        ]
     finally:
         clear(state)
