@@ -83,7 +83,13 @@ def test_errors_that_no_fault_explains_are_no_impact(tmp_path: Path, passes: Cal
         (between(5, 10, SLOW), "users_p99", "<= 1s", "<= 300ms", "p99 latency 400 ms (limit 300 ms)"),
         (between(5, 10, SLOW_ERROR), "users_p99", "<= 4s", "<= 2s", "requests took 3.00 s (p99 limit 2 s)"),
         (between(5, 12), "users_recover_within", "8s", "7s", "Recovery took 7.01 s (limit 7 s)"),
-        (between(5, 12), "users_recover_after_rollback", "3s", "2s", "rollback took 2.01 s (limit 2 s)"),
+        (
+            between(5, 12),
+            "users_recover_after_rollback",
+            "3s",
+            "2s",
+            "the outage went on for 2.01 s (limit 2 s)",
+        ),
     ],
 )
 def test_each_limit_for_users_decides_the_verdict(
