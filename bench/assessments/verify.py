@@ -5,7 +5,7 @@ no-retry   A worker drops a job if its store is down. An experiment kills the st
 no-drain   A web server exits with requests open. An experiment restarts one of two nodes, three times.
 
 The three series share one dashboard, and use its API. Each repeats its test until the defect shows. It then verifies
-the finding 10 times on unchanged code, and 10 times after the fix. Each try begins with the finding as it was first stored.
+the finding 10 times without the fix and 10 times with it, in turn. Each try begins with the finding as it was first stored.
 """
 
 import os
@@ -51,10 +51,12 @@ class Series:
         """Returns whether it said Fixed never before the fix, and in 90% of the tries after it."""
         finding = self._find()
         stored = self._rows(finding)
-        unchanged = Counter(self._verify(finding, stored) for _ in range(tries))
-        application.fix(self.folder)
-        fixed = Counter(self._verify(finding, stored) for _ in range(tries))
-        self._say(f"unchanged {dict(unchanged)}, after the fix {dict(fixed)}")
+        unchanged, fixed = Counter[str](), Counter[str]()
+        for _ in range(tries):
+            for outcomes in (unchanged, fixed):
+                application.fix(self.folder, is_applied=outcomes is fixed)
+                outcomes[self._verify(finding, stored)] += 1
+            self._say(f"unchanged {dict(unchanged)}, after the fix {dict(fixed)}")
         return not unchanged["fixed"] and fixed["fixed"] >= 0.9 * tries
 
     def _find(self) -> int:

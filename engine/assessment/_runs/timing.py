@@ -14,6 +14,7 @@ from engine.faults import FaultTrait
 from engine.journeys._passes.burst_log import REQUESTS
 from engine.judge.headline import rank_of
 from engine.judge.result import Result
+from engine.target import WORKER
 
 ANY_NODE = ["one"]
 ON_ERRORS = (
@@ -38,9 +39,13 @@ def situation_of(finding: Finding, record: RunRecord) -> str:
         return situations.FAILOVER
     if not is_sudden or finding.kind != kinds.MISSED_LIMIT:
         return ""
-    if not record.observations and any(e.wrong for journey in result.journeys for e in journey.effects):
-        return situations.WRITE
+    if _has_wrong_data(result) and not finding.limit:
+        return situations.JOB if any(each.kind == WORKER for each in record.services) else situations.WRITE
     return situations.REQUEST if _cut_off_requests(record) else ""
+
+
+def _has_wrong_data(result: Result) -> bool:
+    return any(effect.wrong for journey in result.journeys for effect in journey.effects)
 
 
 def _lost_few(result: Result) -> bool:
@@ -90,7 +95,12 @@ def passed_trial(record: RunRecord, finding: Finding) -> Trial:
 
 def has_same_loss(record: RunRecord, finding: Finding) -> bool:
     """A loss that is now blamed on another service may still be the same defect."""
-    if not any(each.again == finding.step for each in record.observations):
+    if finding.kind == kinds.MISSED_LIMIT:  # no rule could judge the first run, as after a stall
+        is_of_data = finding.situation in (situations.JOB, situations.WRITE)
+        return is_of_data and finding.experiment == record.experiment_id and _has_wrong_data(record.result)
+    if finding.experiment != record.experiment_id and not any(
+        each.again == finding.step for each in record.observations
+    ):
         return False
     effects = (
         e for journey in record.result.journeys if journey.name == finding.journey for e in journey.effects

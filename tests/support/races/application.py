@@ -40,8 +40,11 @@ def running(defect: str, folder: Path) -> Iterator[list[Json]]:
                     process.kill()
 
 
-def fix(folder: Path) -> None:
-    (folder / "fixed").touch()
+def fix(folder: Path, *, is_applied: bool = True) -> None:
+    if is_applied:
+        (folder / "fixed").touch()
+    else:
+        (folder / "fixed").unlink(missing_ok=True)
 
 
 def _with_worker(defect: str, folder: Path) -> list[Json]:
