@@ -65,14 +65,11 @@ class Application:
     def producers(self, service: Target) -> list[Target]:
         """The `feeders` that have a journey with an effect."""
         if service.pk not in self._producers:
-            rows = self.feeders(service)
-            stored = with_journeys(row.to_engine() for row in rows) if rows else []
-            self._producers[service.pk] = [
-                row
-                for row, own in zip(rows, stored, strict=True)
-                if any(journey.effects for journey in journeys.of_service(own))
-            ]
+            self._producers[service.pk] = _with_data_checks(self.feeders(service))
         return self._producers[service.pk]
+
+    def has_data_check(self, service: Target) -> bool:
+        return bool(_with_data_checks([service]))
 
     def entry(self, service: Target) -> Target:
         """Where users reach the service. They reach a worker by its jobs, and only a journey can show that."""
@@ -87,3 +84,12 @@ class Application:
     def _outermost(self, service: Target) -> Target:
         kinds = {key: row.kind for key, row in self.services.items()}
         return self.services[ServiceMap(kinds, self._callers).entry(service.pk)]
+
+
+def _with_data_checks(rows: list[Target]) -> list[Target]:
+    stored = with_journeys(row.to_engine() for row in rows) if rows else []
+    return [
+        row
+        for row, own in zip(rows, stored, strict=True)
+        if any(journey.effects for journey in journeys.of_service(own))
+    ]

@@ -55,7 +55,7 @@ def describe(recipe: Recipe) -> Iterator[str]:
     if recipe.action == ALERTS:
         within = limit(recipe.values["alert"], "duration")
         yield f"The run fails unless an alert is sent within {within}. That alert is real, so warn the person on call."
-    if recipe.service.kind == WORKER and recipe.producers:
+    if recipe.producers or recipe.application.has_data_check(recipe.application.entry(recipe.service)):
         yield "The report says whether the writes of the journeys were late, lost or repeated."
 
 
@@ -82,7 +82,7 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
     if not why_outage_lasts or recipe.service.kind == WORKER:
         return why_outage_lasts
     if values["allowed"] == "errors":
-        return f"{why_outage_lasts} Recovery is timed from the {'restart' if recipe.kills else 'end of the fault'}."
+        return f"{why_outage_lasts} The time limit counts from the {'restart' if recipe.kills else 'end of the fault'}."
     return f"{why_outage_lasts} If users notice that, the run fails with this limit."
 
 

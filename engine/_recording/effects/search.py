@@ -168,7 +168,8 @@ class _Search:
             if p.why_not
         ]
         self._notes += [
-            f"The test data is also in {p.label}. Another data check is more reliable." for p in spare
+            f"The test data is also in {p.label}. chaosboard reads it from a more reliable place instead."
+            for p in spare
         ]
         self._notes += [
             f"The test data is also in {p.label}. The journey has enough data checks." for p in chosen[room:]

@@ -89,7 +89,7 @@ def failed_requests(users: Users, tone: str) -> Tile:
         return Tile("Timeouts", text.share(users.timed_out / users.requests), tone, notes)
     notes = [f"{users.errors:,} of {total}"]
     if users.timed_out:
-        notes[0] += f", and {users.timed_out:,} timed out"
+        notes[0] += f", and {users.timed_out:,} more timed out"
     return Tile(FAILED, text.share(users.errors / users.requests), tone if users.failed else "ok", notes)
 
 

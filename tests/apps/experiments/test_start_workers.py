@@ -60,6 +60,12 @@ def test_a_journey_keeps_its_name_beside_a_service_of_that_name(ada, voting):
     assert performed(saved(ada, voting["redis"].pk), voting["redis"]) == ["Vote"]
 
 
+def test_the_summary_says_that_a_fault_on_the_entry_service_checks_data(ada, voting):
+    assert "late, lost or repeated" not in text(summary(ada, voting["nginx"]))
+    journeys.save(VOTE | {"effects": [STORED]}, voting["nginx"], "ada")
+    assert "late, lost or repeated" in text(summary(ada, voting["nginx"]))
+
+
 def test_the_form_names_the_journey_that_needs_the_worker(ada, voting):
     journeys.save(VOTE | {"effects": [STORED]}, voting["nginx"], "ada")
     response = summary(ada, voting["worker"])

@@ -51,7 +51,7 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             (
                 "Users got errors for 4.00 s, and 10 requests timed out while shop was paused",
                 "Down for users",
-                "Failed requests: 39.6% (40 of 101 requests, and 10 timed out)",
+                "Failed requests: 39.6% (40 of 101 requests, and 10 more timed out)",
                 "users got errors or waited more than 5 s",
             ),
         ),
@@ -60,7 +60,7 @@ def first_screen(result: Result) -> tuple[str, str, str, str]:
             (
                 "49 of 101 requests timed out and 1 failed while shop was paused",
                 "Waits and errors",
-                "Failed requests: 1.0% (1 of 101 requests, and 49 timed out)",
+                "Failed requests: 1.0% (1 of 101 requests, and 49 more timed out)",
                 "users got errors or waited more than 5 s",
             ),
         ),
