@@ -72,16 +72,16 @@ def _findings() -> list[str]:
     parts = []
     for name in sorted(rules.REGISTRY.built_in(), key=lambda name: -rules.named(name).harm):
         rule = rules.named(name)
-        fix = rule.fix.format(service="web", dependency="db")
+        fix = rule.fix.format(service="`web`", dependency="`db`")
         meaning, _, rest = (inspect.getdoc(rule) or "").partition("\n\nCause: ")
         cause, _, example = rest.partition("\n\nExample: ")
         assert example, f'End the docstring of the rule {name} with "Cause: …" and "Example: …".'
         facts = {
             "Cause": cause,
             "Example": example,
-            "Fix": fix,
-            "Testing it needs": f"{rule.needs}.",
-            "One finding for each": f"{' and '.join(rule.identity)}.",
+            "Fix, if the service `web` calls `db`" if fix != rule.fix else "Fix": fix,
+            "Requirements": f"To test for this problem, chaosboard needs {rule.needs}.",
+            "Reporting": f"chaosboard opens one finding per {' and '.join(rule.identity)}.",
         }
         rows = (f"- **{title}:** {' '.join(text.split())}" for title, text in facts.items())
         parts += [f"## {name}", f"**{rule.title}.** {meaning}", "\n".join(rows)]

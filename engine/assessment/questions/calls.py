@@ -9,21 +9,21 @@ LONGEST = (
 
 
 class Calls(Question):
-    """Each call of each journey fails once in each of four ways, one request at a time.
+    """chaosboard makes every call behind a journey fail in four different ways, one request at a time.
 
-    For calls that occur in every pass of a journey, this question replaces `lost-response`.
+    If a call occurs in every pass of a journey, it is tested here and not by the `lost-response` question.
 
     The first run tests calls for 40 s, or for 160 s with `--only calls`. More runs test the remaining calls, unless
     the assessment has already failed or a quick assessment is out of time. This question needs a journey. Health
     checks are paused during this question, so they can't trigger abort conditions.
 
-    Calls form a class if they belong to the same request, go to the same dependency and follow the same write. Each
-    class gets one fault first, beginning with commits and writes. If that shows a problem, the other calls of that
-    class are tested next.
+    chaosboard groups the similar calls of each request. Calls are similar if they go to the same dependency and
+    come after the same write. chaosboard first injects one fault per group, starting with commits and writes. If
+    that fault reveals a problem, the other calls in the group are tested next.
 
     chaosboard traces up to ten passes of the journey, until three in a row make the same calls. If a call repeats
-    in a loop, only the first and last repetitions are tested. Passes run without pauses, unless the application
-    returned 429 or the load was lowered.
+    in a loop, only the first and last repetitions are tested. The journey is repeated without pauses, unless the
+    application returned status 429 or the assessment had to lower its load.
     """
 
     circumstance = "when a call to {dependency} failed"

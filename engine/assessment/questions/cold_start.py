@@ -18,8 +18,8 @@ class ColdStart(Question):
     The fault ends when the caller stays up, when nothing tries to restart it any more, or after 60 s. If a start
     script waits for the dependency, use that script as the driver's `restart_command`.
 
-    Under a shell loop, the caller gets SIGKILL, since a graceful exit may end the loop. If the caller starts but
-    never connects, chaosboard restarts it after 60 s, even without `--restart`.
+    If a shell loop restarts the caller, chaosboard uses SIGKILL, because a graceful exit might end the loop. If the
+    caller starts but never connects, chaosboard restarts it after 60 s, even without `--restart`.
     """
 
     circumstance = "after a start without {dependency}"

@@ -11,7 +11,7 @@ MARGIN = 30  # seconds for the first calls, and for the injection of the next fa
 
 
 class ConsumerKilled(Question):
-    """A caller that also uses Kafka gets SIGKILL while the dependency is down, in the middle of a job.
+    """A Kafka consumer gets SIGKILL in the middle of a job, while one of its dependencies is down.
 
     This question needs a data check. Kafka hands the partitions to another consumer only after 45 s, so the run
     waits up to 60 s for missing data.

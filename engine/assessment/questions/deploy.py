@@ -14,17 +14,17 @@ ROLLOUT, LONGEST_ROLLOUT = 25.0, 180.0  # seconds until two pods are replaced
 
 
 class Deploy(Question):
-    """The entry service and the workers restart gracefully while they are busy, up to 2 nodes in turn.
+    """The entry service and the workers restart gracefully under load. Up to 2 nodes restart, one after the other.
 
-    Pods get a rollout, while the journeys go through their Service.
+    In Kubernetes, chaosboard starts a rollout and sends the journeys' requests through the Service.
 
-    The service's outgoing calls are delayed by 300 ms, so that requests are in progress when it stops. chaosboard
-    uses the stop signal and grace period of the node's process manager. The default grace period is 30 s. If no
-    request was in progress, the question is not tested.
+    chaosboard delays the service's outgoing calls by 300 ms, so that the service is still handling requests when it
+    is stopped. chaosboard uses the stop signal and grace period of the node's process manager. The default grace
+    period is 30 s. If no request was in progress, the question is not tested.
 
-    Without a manager, the signal is SIGTERM. nginx, PHP-FPM and Unicorn get SIGQUIT, Apache SIGWINCH and HAProxy
-    SIGUSR1. If the entry service is a load balancer, the HTTP nodes behind it restart too. Containers need root on
-    their host.
+    If the node has no process manager, chaosboard normally sends SIGTERM. It sends SIGQUIT to nginx, PHP-FPM and
+    Unicorn, SIGWINCH to Apache, and SIGUSR1 to HAProxy. If the entry service is a load balancer, the HTTP nodes
+    behind it restart too. To test containers, chaosboard needs root on their host.
     """
 
     circumstance = "when {dependency} was restarted gracefully"

@@ -6,8 +6,9 @@ from engine.target import WORKER
 class DiskFull(Question):
     """The files of a service can't grow. This question needs a data check on data that the service stores.
 
-    The fault lasts for 10 passes of each journey, or 10 s at most. The disk is not filled, and logs are spared. The
-    fault uses ptrace on x86-64, which needs root on most hosts. It does not affect memory-mapped files or io_uring.
+    The fault lasts for 10 passes of each journey, or 10 s at most. chaosboard does not really fill the disk, and
+    the service can still write its logs. The fault uses ptrace on x86-64, which needs root on most hosts. It does
+    not affect memory-mapped files or io_uring.
     """
 
     circumstance = "while the disk of {dependency} was full"

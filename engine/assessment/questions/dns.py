@@ -9,7 +9,7 @@ NAMING_DRIVERS = ("docker", "kubernetes")  # their nodes know each other by name
 
 
 class Dns(Question):
-    """The dependency's name doesn't resolve for the caller, whose open connections are reset.
+    """The caller can't resolve the dependency's host name, and its open connections are reset.
 
     The fault lasts for 10 passes of each journey, or 10 s at most. This question needs root, and a dependency that
     is called by name.

@@ -16,10 +16,11 @@ class Down(Question):
     """Connections are reset. Where that is impossible, the dependency is stopped or scaled to 0.
 
     For a caller in Kubernetes, the fault lasts long enough for a failing liveness probe to restart the container.
-    Under another supervisor, the fault continues while the caller's health check fails.
+    If the caller has a supervisor other than Kubernetes, the fault continues for as long as the caller's health
+    check fails.
 
-    The fault normally lasts for 10 passes of each journey, or 10 s at most. It can be extended to 2 min for a
-    liveness probe, and to 45 s for another supervisor.
+    The fault normally lasts for 10 passes of each journey, or 10 s at most. chaosboard can extend it to 2 min while
+    waiting for a liveness probe, or to 45 s for another supervisor.
     """
 
     circumstance = "while {dependency} was down"

@@ -8,7 +8,7 @@ PASSES = 15  # to reach each worker's pool
 
 
 class IdleReset(Question):
-    """Open connections are reset while no requests run. Requests go on 2.5 s later.
+    """Open connections are reset while no requests run. chaosboard resumes its requests 2.5 s later.
 
     The fault lasts for 15 passes of each journey, or 14 s at most.
     """

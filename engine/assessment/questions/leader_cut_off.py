@@ -20,7 +20,8 @@ class LeaderCutOff(Question):
     """The leader is cut off from its replicas while clients still reach it, and then gets SIGKILL.
 
     The partition lasts 2 s, and reveals writes that are acknowledged before they are replicated. It is acceptable
-    for writes to wait or fail during that time. This question needs a data check, and root or the driver `linked`.
+    for writes to wait or fail during that time. This question needs a data check. It also needs either root or the
+    `linked` driver.
     """
 
     circumstance = "when the leader of {dependency} was cut off from its replicas and killed"

@@ -6,7 +6,7 @@ from engine.experiment.until import Until
 
 
 class LeaderDemoted(Question):
-    """Another node becomes the leader, and the old one is back as a follower while clients reconnect.
+    """Another node becomes the leader. The old leader returns as a follower while clients are reconnecting.
 
     This question needs a manager such as Patroni or Sentinel, or an `entry` address that follows the leader.
     """

@@ -10,7 +10,7 @@ _TABLE = re.compile(r"""\bfrom\s+(?:only\s+)?((?:(?:"[^"]+"|`[^`]+`|\w+)\.?){1,2
 
 
 class Locked(Question):
-    """A data check's table is locked, so writes wait and reads go on. A single Redis pauses all writes.
+    """The table that a data check reads is locked for writes. A single Redis server pauses all writes instead.
 
     The fault lasts for 3 passes of each journey, or 33 s at most. This question needs a journey that writes to a
     required store.

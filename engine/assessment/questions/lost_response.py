@@ -5,7 +5,7 @@ LONGEST_LOSS = 60.0  # seconds, for slow journeys
 
 
 class LostResponse(Question):
-    """Requests arrive, and a reset replaces some of their responses.
+    """Requests reach the dependency, but some connections are reset before the response gets back to the caller.
 
     Half of the responses are lost during 20 passes of the journey. For a store, a quarter are lost during 50
     passes. The responses are chosen at random, so a defect can be missed. This question needs a data check, and

@@ -12,7 +12,7 @@ LOOKUP_TIMEOUT = 1.0  # seconds
 
 
 class Moved(Question):
-    """The dependency's name gets a new address, and the old one closes.
+    """The dependency's host name resolves to a new address, and the old address stops working.
 
     The fault lasts until the caller resolves the name again. chaosboard waits 35 s for that, or for the name's TTL
     up to 2 min. This question needs root. Names in `/etc/hosts`, and lookups through nscd or nss-resolve, are not

@@ -16,7 +16,8 @@ class ReadOnly(Question):
     """The store refuses writes, and then accepts them again. Connections opened in between stay read-only.
 
     For 2 s, all new connections are read-only. The caller then has 15 s to replace them. This question needs a
-    journey that writes to a required PostgreSQL, MySQL, MariaDB or Redis. Redis with TLS is not tested.
+    journey that writes to PostgreSQL, MySQL, MariaDB or Redis. That database must be a required dependency. Redis
+    with TLS is not tested.
     """
 
     circumstance = "after {dependency} had refused writes for a moment"

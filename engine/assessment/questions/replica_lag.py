@@ -7,7 +7,8 @@ class ReplicaLag(Question):
     """Replication is paused while a journey writes and then reads.
 
     The fault lasts for 10 passes of each journey, or 10 s at most. The journey's read request must have `contains:
-    "{mark}"`, and must not use `poll`. Add the reader address of a managed database as a service of its own.
+    "{mark}"`, and must not use `poll`. If a managed database has a separate address for reads, add that address as
+    a separate service.
     """
 
     circumstance = "while the replicas of {dependency} lagged"

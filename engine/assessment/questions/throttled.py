@@ -10,7 +10,7 @@ REJECTIONS: dict[str, Json] = {
 
 
 class Throttled(Question):
-    """HTTP calls get 429 with `Retry-After: 1`, and gRPC calls get RESOURCE_EXHAUSTED. Calls to S3 get its 503 SlowDown.
+    """HTTP calls get 429 with `Retry-After: 1`, and gRPC calls get RESOURCE_EXHAUSTED. S3 calls get 503 SlowDown.
 
     The fault lasts for 5 passes of each journey, or 10 s at most. For HTTPS calls, first allow decryption with
     `exec --trust` or `trust`.

@@ -8,10 +8,10 @@ USUAL = 4.0  # seconds
 
 
 class Timeouts(Question):
-    """One call to each dependency gets no answer, all at the same time, while other calls pass.
+    """chaosboard makes one call to each dependency hang, all at the same time. Other calls work normally.
 
     The fault lasts until these calls time out, or for 30 s. This question needs a journey and two dependencies.
-    Stores are included only with `--restart`.
+    Data stores are tested only if you pass `--restart`.
 
     A call is reported as `no-timeout` only if a user's request waited for that particular call. If one hanging call
     blocks the other calls, the `hanging` question tests them one by one.

@@ -6,7 +6,7 @@ from engine.assessment.questions import Search, Trait
 
 
 class TippingPoint(Search):
-    """A dependency hangs for 5 s under rising load. Asked only with `--tipping-point`.
+    """A dependency hangs for 5 s under rising load. This question runs only with `--tipping-point`.
 
     The journeys run at 2, 4, 8 and 16 times their rate. The tipping point is the load at which they still fail 20 s
     after the stall.

@@ -29,8 +29,8 @@ class BackgroundStopped(Rule):
 
     Cause: The loop of a scheduler, poller or consumer does not catch errors, and nothing starts it again.
 
-    Example: A thread makes the exports that users have requested. The first database error ends it. Requests still get
-    status 202, and no export is made until the service restarts.
+    Example: A thread makes the exports that users have requested. The thread dies at the first database error.
+    Requests still get status 202, and no export is made until the service restarts.
     """
 
     title = "Background work stopped"

@@ -20,8 +20,8 @@ BLIND_TIME = 2.0  # seconds that a health check gets to notice, after the first 
 class BlindHealthCheck(Rule):
     """The health page reports success, although a required dependency is failing and 90% of a journey's passes fail.
 
-    This is a risk. The health page is the page at `connection.path`. Liveness pages, such as `/livez`, and login
-    pages are exempt.
+    chaosboard reports this as a risk rather than a defect. The health page is the page at `connection.path`.
+    Liveness pages, such as `/livez`, and login pages are exempt.
 
     Cause: The health page answers without using the dependency, so monitoring that reads only this page misses the
     outage.

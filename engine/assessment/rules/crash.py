@@ -28,7 +28,7 @@ class Crash(Rule):
     """A process exits because a dependency fails, even if a supervisor starts it again.
 
     A worker's orderly exit is not a crash. An exit that also happens without a fault is not a crash either. If a
-    master kills a worker that hangs, the finding is `no-timeout`.
+    server's master process kills a hanging worker process, the finding is `no-timeout`.
 
     A crash is critical if the service stays down, even if its container keeps running. It is also critical if
     requests fail while a whole node is down. Its severity is low if a master replaces a worker and no request

@@ -17,7 +17,7 @@ SHORTER_TIMEOUT = (
 class HardDependency(Rule):
     """A journey keeps failing while a dependency that is marked `optional` has a fault.
 
-    A fault in a service that the optional dependency calls counts too.
+    The same applies if the fault is in a service behind the optional dependency.
 
     Cause: The caller passes the dependency's error on to the user, and has no fallback.
 

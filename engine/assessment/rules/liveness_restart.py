@@ -14,10 +14,11 @@ from engine.judge.journey_result import FAILED
 class LivenessRestart(Rule):
     """A supervisor restarts a service because a dependency fails. The restart can't fix the dependency.
 
-    The liveness probe calls the dependency, or it waits behind requests that do. The evidence is the kubelet's
-    event. Without that event, chaosboard blames the probe if the container exits on SIGTERM or SIGKILL and its pod
-    was not deleted. Outside Kubernetes, the finding appears if a supervisor restarts the service while its health
-    check fails.
+    The liveness probe fails because it calls the dependency, or because it is queued behind requests that are
+    waiting for the dependency. chaosboard detects such a restart from the event that the kubelet records. If there
+    is no such event, chaosboard looks at how the container exited. It blames the probe after SIGTERM or SIGKILL,
+    unless the pod was deleted. Outside Kubernetes, the finding appears if a supervisor restarts the service while
+    its health check fails.
 
     Cause: The liveness probe and the readiness probe share one health page, which checks every dependency.
 

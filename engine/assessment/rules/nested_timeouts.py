@@ -13,7 +13,8 @@ STILL_OPEN = 0.25  # seconds before the end of a fault, from which on a pass may
 class NestedTimeouts(Rule):
     """A user's request has already failed, but a service further down the chain is still waiting or retrying.
 
-    This is a risk. The service goes on working for a request that has ended, and a write may succeed after the user got an error.
+    chaosboard reports this as a risk rather than a defect. The service goes on working for a request that has
+    ended, and a write may succeed after the user got an error.
 
     Cause: An inner call, with all its retries, can take longer than the outer timeout. The deadline is not passed
     on.

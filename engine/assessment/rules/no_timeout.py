@@ -26,11 +26,12 @@ _BLOCKING = re.compile(
 
 
 class NoTimeout(Rule):
-    """A call to a hanging dependency still waits after 30 s, and so do the users or a worker.
+    """A service is still waiting for a hanging dependency after 30 s, which blocks its users or a worker.
 
-    Shorter waits count if the process was killed while it waited. The minimum is then 25 s, or 10 s if a liveness
-    probe killed the process. There is no minimum if a master process killed its own worker. If the call does time
-    out, even after 30 s, there is no finding, and the dependency matrix shows the timeout.
+    Shorter waits count if the process was killed while it waited. In that case, it must have waited at least 25 s,
+    or 10 s if a liveness probe killed it. If the server's master process killed the waiting worker, any wait
+    counts. A call that does time out causes no finding, even if it takes more than 30 s. The dependency matrix
+    shows the measured timeout.
 
     Cause: The client has no timeout, which is the default of many libraries, or it limits only the time to connect.
 

@@ -15,8 +15,8 @@ class PartialEffect(Rule):
     A pending order without a charge is acceptable. A charge is also acceptable if it is refunded before the data
     check stops waiting.
 
-    Cause: The service changes two systems in turn, and nothing completes or reverses the first change when the second
-    fails.
+    Cause: The service updates two systems, one after the other. If the second update fails, it neither finishes the
+    work nor reverses the first update.
 
     Example: A shop charges the card and then inserts the order. The database is down, so the customer has paid and has
     no order.

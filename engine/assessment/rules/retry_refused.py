@@ -8,11 +8,12 @@ from engine.judge.journey_effects import as_done
 
 
 class RetryRefused(Rule):
-    """A request fails, and is refused when the user sends it again, although its work is not done.
+    """A request fails before its work is done, and the service then rejects the user's second attempt.
 
     Refusing the retry is correct if the first attempt stored all its data.
 
-    Cause: The service stores a record or a key before the step that fails, and nothing removes it or finishes the work.
+    Cause: The service saves a record or key, and then a later step fails. The service neither removes the record
+    nor finishes the work.
 
     Example: A sign-up saves the account, and then fails to send the activation mail. The next attempt gets "already
     exists", and the mail never comes.

@@ -23,7 +23,7 @@ class RetryStorm(Rule):
 
     Cause: Retries have no limit or no pause, or several layers each retry.
 
-    Example: The application tries 3 times, and its HTTP client tries each of these 3 times. One request becomes 9
+    Example: The application makes 3 attempts, and its HTTP client sends each attempt 3 times. One request becomes 9
     calls.
     """
 

@@ -16,9 +16,9 @@ LAST_PASSES = 1.0  # seconds before the rollback
 class SinglePoint(Rule):
     """Journeys fail when one node of a required service is gone.
 
-    If it is the only node, this is a risk. With several nodes, it is a defect if journeys keep failing for longer
-    than a failover should take. The failures must last at least 15 s. A frozen node is harder to notice than a dead
-    one, so failures must then last 40 s.
+    If the service has only one node, chaosboard reports a risk rather than a defect. With several nodes, it is a
+    defect if journeys keep failing for longer than a failover should take. The failures must last at least 15 s. A
+    frozen node is harder to notice than a dead one, so failures must then last 40 s.
 
     Cause: No other node can take over, or the clients know only one of the nodes.
 

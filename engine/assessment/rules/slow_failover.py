@@ -12,7 +12,7 @@ SLOW = 25.0  # seconds
 class SlowFailover(Rule):
     """Another node takes over, but journeys fail for 25 s or more until then.
 
-    This is a risk.
+    chaosboard reports this as a risk rather than a defect.
 
     Cause: The cluster waits long before it declares a node dead.
 

@@ -14,8 +14,8 @@ SLOW = 12.0  # seconds: above the 10 s of nginx's fail_timeout and of many circu
 class SlowRecovery(Rule):
     """A journey fails for more than 12 s after the dependency is back, and then recovers by itself.
 
-    The finding also appears if, at the end of the run, the service could reconnect but still fails requests without
-    calling the dependency. A circuit breaker that tries again within seconds is acceptable.
+    It is also reported if the service could reconnect, but at the end of the run still rejects requests without
+    trying the dependency. A circuit breaker that tries again within seconds is acceptable.
 
     Cause: The service caches an error, or waits long before its next attempt.
 

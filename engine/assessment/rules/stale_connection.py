@@ -26,14 +26,14 @@ _BROKEN = re.compile(r"(?i)connection reset|ECONNRESET|broken pipe|closed the co
 class StaleConnection(Rule):
     """Requests fail on connections that were reset while idle, or a caller keeps a silent connection for 30 s.
 
-    A background loop may use the reset connections before any request does. If requests share these connections, an
-    error logged by that loop is enough for the finding.
+    Sometimes a background task, rather than a user request, is the first to use a connection that was reset. If
+    user requests use the same connections, an error in that task's log is enough to open the finding.
 
-    Reset and silent connections are separate findings, since each needs its own fix. Their keys end in `:after-reset`
-    and `:after-silence`.
+    Reset and silent connections are separate findings, since each needs its own fix. The keys of these findings end
+    in `:after-reset` and `:after-silence`.
 
-    It is acceptable for each silent connection to cause one timeout. A subscriber that uses TCP keepalive or pings
-    gets no finding.
+    It is acceptable if a silent connection causes a single timeout. A subscriber is not reported if it checks its
+    connection with TCP keepalive or pings.
 
     Cause: A pool hands out connections without checking them, or keeps one after it has timed out.
 

@@ -16,7 +16,7 @@ class StalePrimary(Rule):
 
     If the store is a single node that you run yourself, no failover can happen, so this is only a risk.
 
-    Cause: The pool checks only that a connection answers, and a read-only node does.
+    Cause: The pool only checks that a connection responds, and a read-only node passes that check.
 
     Example: A managed database fails over, and its old writer comes back as a reader. The pool reconnects before
     DNS points to the new writer, and each INSERT fails until the service restarts.

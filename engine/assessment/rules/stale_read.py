@@ -12,7 +12,7 @@ from engine.text import count
 class StaleRead(Rule):
     """A user can't see their own write while the replicas lag.
 
-    Cause: The service sends all reads to a replica, even right after a write by the same user.
+    Cause: The service sends all reads to a replica, even right after the user has written something.
 
     Example: A user places an order and is sent to its page. The replica does not have the order yet, so the page
     answers 404.

@@ -31,9 +31,9 @@ GATEWAY_ERRORS = (0, 502)  # no answer, or a balancer's word for that
 class UncleanShutdown(Rule):
     """A graceful restart cuts off requests that are in progress, or loses acknowledged jobs.
 
-    A request is cut off if the node then closes its connection, or answers with a status of 500 or more.
-    Refused connections, the listen backlog and idle connections don't count.
-    In a rollout of pods, refused connections count too, because the Service has other pods.
+    A request is cut off if the node then closes its connection, or answers with a status of 500 or more. Refused
+    connections, the listen backlog and idle connections don't count. During a Kubernetes rollout, refused
+    connections do count, because other pods of the Service could have answered.
 
     Cause: The process exits at the stop signal without waiting for its open work.
 

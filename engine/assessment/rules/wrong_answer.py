@@ -13,9 +13,10 @@ class WrongAnswer(Rule):
     """While a required dependency fails, a request reports success but returns empty, incomplete or error content.
 
     A fallback for an optional dependency is acceptable. Cached data, a queued write and a response marked as
-    degraded are acceptable too. chaosboard looks for content that every response had before the fault. That content
-    counts as missing if 75% of the responses during the fault lack it, or if the last 6 do. JSON is compared up to
-    2 MiB, and other text up to 256 KiB. Responses to write requests are checked only for error messages.
+    degraded are acceptable too. To detect incomplete responses, chaosboard first notes the content that appeared in
+    every response before the fault. That content counts as missing if it is absent from 75% of the responses during
+    the fault, or from the last 6 responses. JSON is compared up to 2 MiB, and other text up to 256 KiB. Responses
+    to write requests are checked only for error messages.
 
     Cause: The code catches the error and answers with a default value and a good status.
 
