@@ -64,7 +64,7 @@ def _services() -> Iterator[GaugeMetricFamily]:
     yield _gauge("service_nodes", "Nodes of the service by their state.", [*labels, "state"], nodes)
     ongoing = Incident.objects.filter(ended_at=None).select_related("target__environment")
     incidents = {(i.target.name, i.target.environment.name, "yes" if i.hurt else "no"): 1.0 for i in ongoing}
-    text = "Open incidents. The label experiment says whether a run has an active fault on the service."
+    text = "Open incidents. The label `experiment` says whether a run has an active fault on the service."
     yield _gauge("service_incident", text, [*labels, "experiment"], incidents)
     ends: dict[tuple[str, ...], float] = {}
     for row in certificates.known():
@@ -90,7 +90,7 @@ def _runs() -> Iterator[GaugeMetricFamily]:
     verdicts = _counts(Figures.objects.all(), "verdict", ("held", "violated", "unknown"))
     yield _gauge("finished_runs", "Stored runs by their verdict.", ["verdict"], verdicts)
     faults = Injection.objects.filter(state__in=Injection.UNFINISHED)
-    text = "Faults that are not rolled back, by state. The state stuck means that the rollback failed."
+    text = "Faults that are not rolled back, by state. The state `stuck` means that the rollback failed."
     yield _gauge("faults", text, ["state"], _counts(faults, "state", Injection.UNFINISHED))
 
 

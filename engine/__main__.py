@@ -96,7 +96,7 @@ def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:
         print("No plan is shown, because the nodes can't be listed yet.")
         status = 0
     for label in extras.missed_since(began).values():
-        print(f"The run will install {label}. Checks that need it were skipped in this plan.")
+        print(f"The run will install {label}. This plan skips the checks that need that package.")
     return status
 
 

@@ -63,7 +63,7 @@ TEXTS = {  # name: label, help, placeholder
     "recovery_timeout": ("recovery timeout", "Longest wait for steady state after the last fault.", "60s"),
     "recovery_stable": (
         "recovered after",
-        "How long the service must stay in steady state to count as recovered.",
+        "How long the service must stay in steady state before it counts as recovered.",
         "5s",
     ),
     "expect_users_recover_within": ("users recover within", "Measured from the start of a fault.", "5s"),
@@ -187,7 +187,7 @@ class EditorForm(forms.Form):
             label="allowed impact",
             choices=[("", "No limit"), *IMPACT_LIMITS.items()],
             required=False,
-            help_text="The worst impact on users that still passes.",
+            help_text="The run fails if the impact on users is worse than this.",
         )
         for name, (label, help_text, example) in TEXTS.items():
             self.fields[name] = text_field(label, help_text, example)

@@ -95,7 +95,7 @@ def _entry(result: Result) -> Iterator[Advice]:
     if (lag := max(lags, default=0.0)) >= MAX_ENTRY_LAG:
         words = f"The entry address found the new leader {text.seconds(lag)} late."
         yield Advice(
-            f"That is HAProxy's setting for frequent health checks. {words}",
+            f"This setting makes HAProxy check the nodes more often. {words}",
             "default-server inter 1s fall 2 rise 1",
         )
 

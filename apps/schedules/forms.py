@@ -31,7 +31,7 @@ class ScheduleForm(forms.Form):
         Target.objects.none(),
         empty_label="Select a service",
         required=False,
-        help_text="The assessment may kill, stop and restart nodes, as its current plan shows.",
+        help_text="The assessment may kill, stop and restart nodes, as listed in its current plan.",
     )
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)

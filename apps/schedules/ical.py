@@ -30,7 +30,7 @@ MAX_SECONDS = 10  # of processor time, for one calendar
 MAX_MEMORY = 1 << 30  # bytes
 TOO_FREQUENT = {"SECONDLY", "MINUTELY"}  # without an end
 INVALID = "the address does not return a valid iCalendar file. Use the address that ends in .ics."
-TOO_MANY = f"it has more than {MAX_PERIODS:,} events in the next year. Use a calendar with fewer."
+TOO_MANY = f"it has more than {MAX_PERIODS:,} events in the next year. Use a calendar with fewer events."
 
 # What is said about events
 CANCELED = "Left out as canceled"

@@ -285,7 +285,7 @@ class TargetForm(forms.Form):
     logs = forms.CharField(
         required=False,
         label="More log files",
-        help_text="One path or glob per line. Needs the right to use chaosboard's host.",
+        help_text="One path or glob per line. You need permission to access chaosboard's host.",
         widget=forms.Textarea(attrs={"rows": 2, "placeholder": "/var/log/shop/*.log"}),
     )
     entry = entry_field()

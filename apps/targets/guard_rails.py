@@ -92,6 +92,6 @@ def _problems_of_foreign(
     known = [node.to_engine() for node in instance.nodes.all()] if instance else []
     if new := [node for node in foreign if node and node not in known]:
         what = "the address of a node, or its process or container" if new[0].address else "this worker"
-        why = f"A service that you are not allowed to change has {what}. Ask an administrator."
+        why = f"Another service, which you are not allowed to change, already uses {what}. Ask an administrator."
         return [Problem("nodes", why)]
     return []

@@ -223,7 +223,7 @@ def _write_file(
     _report([played for played, _ in journeys], behind)
     _note(behind.advice)
     if error := journeys[0][0].error:
-        _say(f"Wrote {file}. Check its journey before you assess it.")
+        _say(f"Wrote {file}. Check the journey in that file before you start an assessment.")
         print(f"error: The journey could not be verified. {error}", file=sys.stderr)
         return NOT_PLAYED if is_declined else FAILED
     _say(f"Wrote {file}. Next: {ENGINE} assess {file}")

@@ -294,7 +294,9 @@ class _Replay:
                 else:
                     line = script.drafts[choice.position].line
                     self.notes.append(
-                        Problem(line, "Two requests got the same ID. Check that each stores new data.")
+                        Problem(
+                            line, "Two requests got the same ID. Check that each request stores new data."
+                        )
                     )
 
     async def lighten(self) -> None:

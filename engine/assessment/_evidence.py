@@ -193,9 +193,7 @@ def _missing(finding: Finding, observation: Observation, source: Source | None) 
     reasons = (row.get("missing") for name in collectors for row in _logged.rows(observation, name, service))
     silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
     if any(log.trace for log in _logged.logs(observation, service)):
-        silent = (
-            f"{service} logged errors, but none of its tracebacks is about this. The run's report lists them."
-        )
+        silent = f"{service} logged errors, but none of its tracebacks is about this failure. The run's report lists them."
     return next(filter(None, reasons), silent)
 
 

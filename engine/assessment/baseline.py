@@ -38,7 +38,7 @@ from engine.judge.journey_result import SLOWER, UNAFFECTED, UNTESTED
 
 MAX_SIZE = 16 * 2**20  # bytes
 REMEDY = "Use a file that `assess --json` wrote."
-NEWLY_HARD = "Make {} answer without {} again, or write a new baseline if the change is intended."
+NEWLY_HARD = "Make {} work without {}, as it did before. If the change is intended, save a new baseline."
 _LOCATION = re.compile(r".+:[1-9][0-9]{0,8}")
 
 

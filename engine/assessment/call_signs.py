@@ -86,7 +86,10 @@ def why_no_wait_is_known(seen: Observation) -> str:
     if waited >= NO_TIMEOUT:
         return f"Calls to {seen.dependency} stayed open, but users waited at most {text.seconds(longest)}"
     if calls.canceled:
-        return f"Calls to {seen.dependency} ended when the health check hung up. Add a journey that needs {seen.dependency}"
+        return (
+            f"Calls to {seen.dependency} ended when the health check closed its connection. "
+            f"Add a journey that needs {seen.dependency}"
+        )
     if calls.waiting_for:
         return f"The fault ended after a wait of {text.seconds(calls.waiting_for)}"
     return f"No call to {seen.dependency} waited for an answer"

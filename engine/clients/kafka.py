@@ -34,7 +34,7 @@ class Kafka(Client):
     acks: str = param(
         "all",
         choices=("all", "1"),
-        help="With all, every in-sync replica must acknowledge a write. With 1, only the leader must.",
+        help="With all, every in-sync replica must acknowledge a write. With 1, only the leader must acknowledge it.",
     )
     replication_factor: int | None = param(
         None,
@@ -49,7 +49,7 @@ class Kafka(Client):
         None, help="unclean.leader.election.enable of the topic. Default: the cluster's setting."
     )
     keep: bool = param(
-        False, help="Keep the test topic after the run. It is deleted by the first run on a later day."
+        False, help="Keep the test topic after the run. A run on a later day deletes the topic."
     )
     keeps: ClassVar[frozenset[str]] = frozenset({"queue", "set"})
     replicas: ClassVar[str] = "only the leader of a partition is read; remove read_from"

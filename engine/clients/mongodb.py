@@ -45,7 +45,7 @@ class Mongodb(Client):
     read_concern: str | None = param(
         None,
         choices=READ_CONCERNS,
-        help="Read concern. Transactions use snapshot, unless you choose local or majority.",
+        help="Read concern. Transactions use `snapshot`, unless you choose `local` or `majority`.",
     )
     read_preference: str | None = param(
         None,
@@ -79,7 +79,7 @@ class Mongodb(Client):
             return "MongoDB runs transactions on the primary only. Use read_from: leader."
         spreads = use.read_from == "replicas" or self.read_preference not in (None, "primary")
         if spreads and self.read_concern == "linearizable":
-            return "Only the primary serves linearizable reads. Read from it, or use read_concern: majority."
+            return "Only the primary serves linearizable reads. Read from the primary, or use read_concern: majority."
         if use.read_from == "replicas" and self.read_preference == "primary":
             return "read_preference: primary contradicts read_from: replicas. Remove one of them."
         return super().why_not_supported(use)

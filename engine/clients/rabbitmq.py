@@ -31,7 +31,9 @@ class Rabbitmq(Client):
     """
 
     queue_type: str = param(
-        "quorum", choices=("quorum", "classic"), help="x-queue-type. A classic queue is on one node."
+        "quorum",
+        choices=("quorum", "classic"),
+        help="x-queue-type. A classic queue is stored on only one node.",
     )
     persistent: bool = param(
         True, help="Publish persistent messages (delivery_mode 2). Quorum queues always store their messages."

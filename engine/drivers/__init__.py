@@ -177,7 +177,9 @@ def driver_for(node: Node, needs: Needs) -> tuple[str, Driver]:
         raise refused[0].error_for(node, refused[1])
     for wanted in ways if (own := control(node)) else ():
         if own and (remedy := own.remedy_for(wanted)):
-            raise Refused(f"The {node.control} driver can't reach inside {node.name} by itself.", remedy)
+            raise Refused(
+                f"The {node.control} driver can't inject faults inside {node.name} by itself.", remedy
+            )
     raise _unsupported(node, ways)
 
 

@@ -291,7 +291,10 @@ def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
             f"{name} shares its network with other processes, and the fault would hit all of them.", _NO_QUEUE
         )
     if captured.get("forwarded"):
-        raise Refused(f"Clients reach {name} through its loopback device, which can't be shaped.", _NO_QUEUE)
+        raise Refused(
+            f"Clients reach {name} through its loopback device, where traffic shaping is not possible.",
+            _NO_QUEUE,
+        )
     if "corrupt" in how and how.get("between") == "clients":
         raise Refused("Packets that netem corrupts would fail their checksums and be discarded.", _NO_QUEUE)
     if how.get("direction", "both") != "both":
@@ -390,7 +393,7 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     if not ports:
         raise Refused(
             f"{captured['name']} shares its network with other processes, and listens on no known port.",
-            "Open its port first, or give it its own network namespace.",
+            "Wait until the process listens on its port, or give it its own network namespace.",
         )
     peers = () if alike else tuple(theirs)  # on one host, only the port tells clients from peers
     known = sorted({*captured.get("theirs", ()), *captured["ports"]})

@@ -73,7 +73,9 @@ class Lab(Process):
         """Raises Refused where a node is not in the lab, Unreachable where the lab is not up."""
         record, seat = self._record(), self._seat(node)
         if seat == CLIENTS:
-            raise Refused(f"{node.name} has the lab's client address, so it is not a node of the lab.")
+            raise Refused(
+                f"{node.name} is not a node of the lab: its address is reserved for clients that connect to the lab."
+            )
         others = sorted({self._seat(peer) for peer in peers} - {seat})
         return {
             "switch": str(record.switch),

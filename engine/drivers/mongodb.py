@@ -95,7 +95,7 @@ class Mongodb(Driver):
         if to and to not in others:
             raise Refused(f"{to} is not a member that can become the primary.", f"There are: {join(others)}.")
         if to and not _answers_as(members, to):
-            raise Refused(f"{to} does not answer under that name from this host.", "Leave out `to`.")
+            raise Refused(f"{to} can't be reached by that name from this host.", "Leave out `to`.")
         try:
             members.ask(address, UNFREEZE)  # changes nothing on a primary, and needs the right of a step-down
         except _Rejected as error:

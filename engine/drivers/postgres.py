@@ -153,7 +153,7 @@ def _controlled(servers: Servers, node: Node, me: str) -> Captured:
     if manager or "repmgr" in servers.show(me, "shared_preload_libraries")[0]:
         name = manager.name if manager else "repmgr"
         raise Refused(
-            f"{name} manages {node.name}, and a promotion behind its back could split the cluster.",
+            f"{name} manages {node.name}, and promoting a standby without it could split the cluster.",
             f"Switch over with {name}, or use kill.",
         )
     if driver and captured and (why := driver.why_not_restart(node)):
@@ -181,7 +181,7 @@ def _refuse_another(servers: Servers, node: Node, me: str, main: int) -> None:
     if Path(node.control_params.get("pid_file") or "/").resolve() == own.resolve():
         raise Refused(
             f"{own} is the server's own pid file, which chaosboard would overwrite on restart.",
-            "Name the process by its port instead.",
+            "Identify the process by its port instead.",
         )
 
 

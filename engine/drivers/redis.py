@@ -60,7 +60,9 @@ class Redis(RedisStore, Driver):
                 "Leave out `to` and `back`.",
             )
         if back and _is_in_cluster(servers, me):
-            raise Refused("A Redis Cluster may reject a second failover so soon.", "Leave out `back`.")
+            raise Refused(
+                "A Redis Cluster may reject a second failover right after the first.", "Leave out `back`."
+            )
         if not sentinels and servers.version(me) < (6, 2):
             raise Refused(f"{node.name} is too old for a leader change, which needs Redis 6.2.")
         return {"me": me, "to": to, "replicas": replicas, **servers.captured, **sentinels}

@@ -95,7 +95,10 @@ def _launch(playwright: "Playwright", program: str, *, headless: bool) -> "Brows
         )
     except Error as error:
         if re.search("X ?server|DISPLAY", error.message, re.IGNORECASE):
-            cause, remedy = "the display can't be opened", "Check DISPLAY. With sudo, also keep XAUTHORITY."
+            cause, remedy = (
+                "the display can't be opened",
+                "Check DISPLAY. If you use sudo, also pass XAUTHORITY through.",
+            )
         elif re.search("sandboxing failed|no usable sandbox", error.message, re.IGNORECASE):
             cause, remedy = "its sandbox is not available", "Install your distribution's package of Chromium."
         else:

@@ -75,7 +75,9 @@ class _Reader:
                 self._rollback(rollback)
         self.draft.steps = [self._until_now(step) for step in self.draft.steps]
         if experiment["controls"]:
-            self.draft.note(experiment["controls"], "Controls have no equivalent. Use abort conditions.")
+            self.draft.note(
+                experiment["controls"], "Chaos Toolkit controls can't be imported. Use abort conditions."
+            )
         for step, action in self.calls:
             action.filled()
             self.draft.leave_out(step.where, f"Action left out: {_title(action)} has no rollback.", step.line)
@@ -107,7 +109,7 @@ class _Reader:
         provider["verify_tls"].means("true")
         if provider["headers"]:
             self.draft.note(
-                provider["headers"], "Headers belong to the connection of the service. Add them there."
+                provider["headers"], "Headers belong in the service's connection settings. Add them there."
             )
         check = Check(_title(probe), host, params | self._expected(probe["tolerance"]), _timeout(probe))
         if steady or check not in [replace(known, name=check.name) for known in self.draft.checks]:
@@ -126,7 +128,7 @@ class _Reader:
                 path, wanted = tolerance["path"].text(), tolerance["expect"].take()
                 found = urls.json_condition(path, wanted, tolerance["count"].take())
         if not found:
-            why = f"Tolerance of type {kind}: set a condition on the JSON, or the text that the response contains."
+            why = f"Tolerance of type {kind} can't be imported. Set a JSON condition, or a text that the response must contain."
             self.draft.note(tolerance, why)
         return found
 

@@ -60,7 +60,7 @@ class Peers:
         else:
             first, *more = addresses = list(dict.fromkeys(addresses))
             to = Destination(f"{first} and {len(more)} more" if more else first, tuple(addresses)).text()
-        return to, f"{self.keys}: hits only TCP calls to {Destination.read(to).name}."
+        return to, f"{self.keys}: the imported fault hits only TCP calls to {Destination.read(to).name}."
 
     def _nodes(self, service: Target, caller: Target | None, picked: Sequence[Node]) -> list[Node]:
         nodes = [node for node in service.nodes if node.address]

@@ -205,10 +205,14 @@ class Draft:
             self.left_out += part.rest()
         for name in (self.name, *(check.name for check in self.checks)):
             if unset := variable_in(name):
-                self.leave_out(name, f"{unset} isn't set. Replace it in the name.")
+                self.leave_out(name, f"{unset} isn't set. In the name, replace the variable with a value.")
         for step in self.steps:
             if unset := variable_in(step.params):
-                self.leave_out(step.where, f"{unset} isn't set. Replace it in the fault.", step.line)
+                self.leave_out(
+                    step.where,
+                    f"{unset} isn't set. In the fault, replace the variable with a value.",
+                    step.line,
+                )
             if step.seconds is None and step.fault not in INSTANT:
                 lasts = units.show(DEFAULT_DURATION, "duration")
                 self.leave_out(step.where, f"The file sets no duration. The fault lasts {lasts}.", step.line)

@@ -57,7 +57,7 @@ def _kill_microservice(arguments: Part) -> Effect:
     if not (name := arguments["name"].text()):
         raise NotKept("name is missing.")
     selector = arguments["label_selector"].text("name={name}").replace("{name}", name)
-    note = "Deletes one pod, not the deployment."
+    note = "The imported fault deletes one pod, not the deployment."
     return Begin("kill", {"signal": "TERM"}, pods.pods(arguments["ns"].text(), selector), note=note)
 
 

@@ -117,7 +117,7 @@ class _Reader:
         if probes := engine["metadata"]["annotations"]["probeRef"]:
             self.draft.leave_out(
                 engine.where,
-                "The probes of probeRef are stored in Litmus. Add them to the experiment by hand.",
+                "The probes that `probeRef` names are stored in Litmus, not in this file. Add them to the experiment by hand.",
                 probes.line,
             )
         before = len(self.draft.steps)

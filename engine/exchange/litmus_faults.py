@@ -196,7 +196,7 @@ def _http_status(env: Environment) -> Json:
     if not env["RESPONSE_BODY"]:
         env["CONTENT_TYPE"].means("text/plain")
     if not env["STATUS_CODE"]:
-        env.notes.append("STATUS_CODE is 500 instead of a random status.")
+        env.notes.append("STATUS_CODE isn't set, so the fault returns 500 instead of a random status.")
     return {"status": amounts.whole(env["STATUS_CODE"], "500"), **_requests(env)}
 
 

@@ -252,7 +252,8 @@ def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[No
                 left_out.append(Problem(step.where, f"Add a driver for {victim}.", step.line))
             elif "index" in victim.params and step.nodes not in ("one", str(len(pods))):
                 why = (
-                    f"The number of {victim} is unknown. Add the others as nodes: the file hits {step.nodes}."
+                    f"The number of {victim} is unknown. "
+                    f"Add the other pods as nodes, because the imported fault targets {step.nodes}."
                 )
                 left_out.append(Problem(step.where, why, step.line))
             for one in pods:

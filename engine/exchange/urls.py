@@ -56,10 +56,10 @@ def request(draft: Draft, url: Part, method: str = "GET", query: Json | None = N
         rest += ("&" if "?" in rest else "?") + urlencode(query, doseq=True)
     host, params = split_url(origin + rest)
     if "@" in origin:
-        draft.note(url, "The login belongs to the connection of the service. Add it there.")
+        draft.note(url, "The login belongs in the service's connection settings. Add it there.")
     if not host:
         shown = origin.rpartition("@")[2] or "the URL"
-        draft.note(url, f"The host of {shown} is unknown. The probe uses the service.")
+        draft.note(url, f"The host of {shown} is unknown. The probe checks the service's address instead.")
     return host, params | ({"method": method} if method != "GET" else {})
 
 

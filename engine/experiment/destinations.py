@@ -40,9 +40,7 @@ def problems(experiment: Experiment) -> list[Problem]:
     steps = enumerate(bound(experiment).faults)
     found = [Problem(f"faults.{i}.{s.kind}.to", why) for i, s in steps if (why := _why_impossible(s))]
     if experiment.fails_each_call:
-        why = (
-            "`each` pauses the usual load. Use it in an experiment without other faults, `pulse` or `until`."
-        )
+        why = "`each` pauses the run's normal traffic. Use it in an experiment without other faults, `pulse` or `until`."
         planned = enumerate(experiment.faults)
         found += [
             Problem(f"faults.{i}", why) for i, s in planned if not s.fault.takes_over or s.rhythm or s.until

@@ -120,7 +120,7 @@ class ExperimentReader(Reader):
             if step.during and not recovery.after_each:
                 self.bad(
                     f"{where}.during",
-                    "This setting needs `recovery.after_each`. Set it, or overlap the faults with `at`.",
+                    "This setting needs `recovery.after_each`. Turn that on, or use `at` to make the faults overlap.",
                 )
         result = make(
             name=name,
@@ -229,13 +229,13 @@ class ExperimentReader(Reader):
                 if getattr(expect, key, None) is not None:
                     self.bad(
                         f"{where}.expect.{key}",
-                        "This limit is measured only for the target service. Move it to `expect`.",
+                        "This limit is measured only for the target service. Move it to `expect` at the top level.",
                     )
             for key in USER_LIMITS:
                 if getattr(expect, key, None) is not None:
                     self.bad(
                         f"{where}.expect.{key}",
-                        "This limit applies to users, not to a service. Move it to `expect`.",
+                        "This limit applies to users, not to a service. Move it to `expect` at the top level.",
                     )
             watches.append(Watch(service, expect))
         return tuple(watches)

@@ -122,7 +122,7 @@ class JourneyReader(Reader):
         if any(other.name == effect.requires and journey.ids_of(other) for other in journey.effects):
             why = (
                 f"Data check {effect.requires} needs an id from the response, which a failed request does "
-                "not return. Require another data check."
+                "not return. Name a different data check in `requires`."
             )
             self.bad(f"{where}.requires", why)
 
@@ -353,7 +353,8 @@ class JourneyReader(Reader):
             )
         elif sources[0] not in ("get", "post", "grpc", *readers):
             self.bad(
-                f"{where}.{sources[0]}", "A data check must be read-only. Use get, or post for a search."
+                f"{where}.{sources[0]}",
+                "A data check must be read-only. Use `get`, or use `post` if the request only searches.",
             )
         else:
             self.check_keys_of(sources[0], data, where)

@@ -29,7 +29,7 @@ class Try:
 
 def why_not_searchable(faults: Schedule) -> str:
     if any(step.during for step in faults):
-        return "A search reorders and removes faults, so it does not support `during`. Overlap the faults with `at`."
+        return "A search reorders and removes faults, so it does not support `during`. Use `at` to make the faults overlap."
     return ""
 
 

@@ -33,7 +33,7 @@ class _DnsFault(Fault):
     scope: str = param(
         "process",
         choices=("process", "host"),
-        help="Affect only this process, or the whole host. Outside a container, the process is restarted for this.",
+        help="Affect only this process, or the whole host. A process that is not in a container is restarted to apply the fault.",
     )
     grace: float = param(
         5.0,
@@ -111,7 +111,7 @@ class _DnsFault(Fault):
             return "inside"
         if not driver.offers(Wrap):
             raise Refused(
-                f"{node.name} cannot be started again with a resolv.conf of its own.",
+                f"{node.name} can't be restarted with its own resolv.conf, which this fault needs.",
                 "Use `scope: host` instead.",
             )
         wrapping.refuse_elsewhere(pid)

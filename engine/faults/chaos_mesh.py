@@ -68,7 +68,7 @@ class ChaosMesh(ClusterFault):
             return "spec.remoteCluster would hit a pod of another cluster. Leave it out."
         shapes = self.resource["kind"] == "NetworkChaos" and spec.get("action") != "partition"
         if shapes and spec.get("target") and (way := spec.get("direction")) in ("from", "both"):
-            return f"The direction `{way}` would change the pods of spec.target too. Use `direction: to`."
+            return f"The direction `{way}` would also affect the pods in spec.target. Use `direction: to`."
         return ""
 
     def line(self, nodes: Sequence[str]) -> str:

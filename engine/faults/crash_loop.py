@@ -25,8 +25,8 @@ class CrashLoop(Fault):
     wording = Wording(of_nodes="crashing")
     traits = FaultTrait.ENDS_NODE | FaultTrait.INTERRUPTS_JOBS
 
-    lives: float = param(1.0, unit="duration", help="Uptime before each kill.", least=0.05)
-    down: float = param(0.5, unit="duration", help="Downtime before each start.")
+    lives: float = param(1.0, unit="duration", help="How long the node runs before each kill.", least=0.05)
+    down: float = param(0.5, unit="duration", help="How long the node stays down before each restart.")
 
     setup: ClassVar[float] = 30.0  # its actor starts first
     needs: ClassVar[Needs] = (CanKill, IsHere)

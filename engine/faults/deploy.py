@@ -42,7 +42,7 @@ class Deploy(_ManagedRestart):
     wait: float = param(
         3.0,
         unit="duration",
-        help="How much longer to wait for a request to be in progress before the signal is sent.",
+        help="If no request is in progress, wait up to this long for one before sending the signal.",
         most=10.0,
     )
     backlog: float = param(0.0, unit="duration", help="Pause the node first, so that jobs pile up.", most=5.0)

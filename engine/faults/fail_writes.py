@@ -39,7 +39,9 @@ class FailWrites(Fault):
         "fails the disk writes",
     )
 
-    directories: list[str] = param([], unit="paths", help="Only files below these directories. Default: all.")
+    directories: list[str] = param(
+        [], unit="paths", help="Affect only files in these directories. Default: all."
+    )
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
 
     asks: ClassVar[str] = "disk-full"

@@ -21,12 +21,12 @@ class Hang(_LinkFault):
 
     at: str = param(
         "read",
-        help="Choose connect to make new connections hang too, which tests connect timeouts.",
+        help="Choose `connect` to make new connections hang too, which tests connect timeouts.",
         choices=("read", "connect"),
     )
     first_only: bool = param(
         False,
-        help="Make only the first connection that carries a call hang. All other connections work normally.",
+        help="Only the first connection to send a call hangs. All other connections work normally.",
     )
 
     asks: ClassVar[str] = "hanging"

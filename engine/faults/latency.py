@@ -18,7 +18,7 @@ class Latency(_ShapingFault):
     wording = Wording(of_nodes="slowed down", of_calls="delayed", verb="Delay")
     traits = FaultTrait.SLOWS | FaultTrait.ONLY_DELAYS
 
-    delay: float = param(0.1, unit="duration", help="Delay added in each delayed direction.", most=60.0)
+    delay: float = param(0.1, unit="duration", help="Delay to add, per direction.", most=60.0)
     jitter: float = param(0.0, unit="duration", help="Jitter (±).", most=60.0)
 
     distribution: str = param(

@@ -70,7 +70,7 @@ class Partition(_PacketFault):
     coordinator: str = param(
         "auto",
         help=(
-            "Whether isolated nodes also lose Sentinels or Patroni's etcd: cut, keep or auto. "
+            "Whether isolated nodes are also cut off from Redis Sentinels or Patroni's etcd: cut, keep or auto. "
             "With auto, that link is cut unless `links` or `ports` is set."
         ),
         choices=("auto", "cut", "keep"),

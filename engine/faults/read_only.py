@@ -51,10 +51,12 @@ class ReadOnly(Fault):
     nodes: list[str] = param(["leader"], unit="names", help="Enter `leader`, `all` or node names.")
     user: str = param(
         "",
-        help="The application's user. Default: the service's login, or in MySQL all users of the database.",
+        help="The application's user. Default: the service's login. In MySQL, the default is all users of the database.",
     )
     database: str = param("", help="Database. Default: the database of the service's connection.")
-    lasts: float = param(3.0, unit="duration", least=0.1, help="How long new sessions are opened read-only.")
+    lasts: float = param(
+        3.0, unit="duration", least=0.1, help="Sessions opened during this time are read-only."
+    )
 
     asks: ClassVar[str] = "read-only"
     breaks: ClassVar[Part] = "Cluster"

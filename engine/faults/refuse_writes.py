@@ -27,7 +27,7 @@ class RefuseWrites(_LinkFault):
     measures: ClassVar[str] = "writes refused"
 
     lasts: float = param(
-        3.0, unit="duration", least=0.1, help="How long new connections are opened read-only."
+        3.0, unit="duration", least=0.1, help="Connections opened during this time are read-only."
     )
     may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
 

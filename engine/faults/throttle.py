@@ -40,7 +40,7 @@ class Throttle(Fault):
     memory: float | None = param(
         None,
         unit="size",
-        help="Memory limit. Above it, memory is swapped or the kernel kills the process.",
+        help="Memory limit. Above this limit, memory is swapped or the kernel kills the process.",
         least=2**20,
     )
 

@@ -63,7 +63,7 @@ class CommandLine:
                 raise ValueError(f"env: Can't set {name!r}. Use letters, digits and _.")
             if runs_code(name):
                 raise ValueError(
-                    f"env: Can't set {name}: it can run other code. Set it in a script, and run that."
+                    f"env: Can't set {name}: it can run other code. Set the variable in a script, and run that script instead."
                 )
         object.__setattr__(self, "env", sealed(self.env))
 

@@ -220,7 +220,7 @@ def refuse_unreadable() -> None:
     if names := _unreadable():
         raise Refused(
             f"libnftables of this host can't read the rules that a newer nftables wrote: {', '.join(sorted(names))}.",
-            "Upgrade it to version 1.1, or use the link proxy.",
+            "Upgrade libnftables to version 1.1, or use the link proxy.",
         )
 
 

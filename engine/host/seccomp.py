@@ -72,7 +72,7 @@ def explain(error: OSError) -> str:
         return f"{error.strerror}. Use Linux 5.6 or later outside a container, or use the link proxy."
     if "microsoft" in os.uname().release.lower():
         return (
-            "WSL's mirrored networking or another exec already intercepts them. "
+            "WSL's mirrored networking or an outer `chaosboard exec` already intercepts this command's connections. "
             "Set networkingMode=nat in .wslconfig, or use the link proxy."
         )
     return "exec or a sandbox intercepts them already. Use exec only once, or use the link proxy."
@@ -85,9 +85,7 @@ def why_not_started(program: str) -> str:
         return ""
     if os.path.dirname(path) not in SNAP_FOLDERS and os.path.basename(os.path.realpath(path)) != "snap":
         return ""
-    return (
-        "a snap doesn't start under exec. Run its program in /snap/NAME/current/bin, or use the link proxy."
-    )
+    return "a snap doesn't start under exec. Run the program directly from /snap/NAME/current/bin, or use the link proxy."
 
 
 def intercept_connect() -> int:

@@ -199,7 +199,7 @@ def _refuse_foreign(ip: Any, name: str, index: int) -> None:
         raise Refused(
             f"{name} has a queueing discipline already ({kind}), which chaosboard did not make.",
             "Load the module nft_queue, and restart chaosboard. "
-            "It can then use a packet queue and leave that discipline alone.",
+            "chaosboard can then use a packet queue without changing that queueing discipline.",
         )
 
 

@@ -31,7 +31,7 @@ def refuse(offset: float) -> None:
     if time.monotonic() + offset < 1:
         raise Refused(
             f"A monotonic clock can't be set below zero, and it is now at {time.monotonic():.0f} s.",
-            "Choose a smaller offset, or set it ahead.",
+            "Choose a smaller offset, or shift the clock forward instead.",
         )
 
 

@@ -21,7 +21,9 @@ FAMILIES: dict[str, Registry[Any]] = {
     "checkers": CHECKERS,
     "collectors": collectors.REGISTRY,
 }
-REMOTE_HOSTS = "On other hosts, `ssh` and `agent` support the faults of their `local` driver."
+REMOTE_HOSTS = (
+    "The `ssh` and `agent` drivers support the same faults as the driver named in their `local` setting."
+)
 NODES_PARAMETER = parameters(Fault)[0]  # all faults have it, so it is described only once
 
 

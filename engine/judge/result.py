@@ -518,7 +518,8 @@ class Result(JsonObject):
     doubt: Annotated[str, "the gap or the overload that leaves something open; empty if none does"] = ""
     impact_basis: Annotated[
         str,
-        "`timeouts`, `mostly timeouts` or `health checks` where not errors of users make `errors` or `down`. "
+        "Why the impact is `errors` or `down`, if error responses are not the reason: "
+        "`timeouts`, `mostly timeouts` or `health checks`. "
         "`process checks` where only a worker's process was checked",
     ] = ""
     outage_ended_by: Annotated[

@@ -293,7 +293,7 @@ def _element(finding: Finding, seen: Counterexample, moment: Moment) -> Iterable
             yield f"{capitalize(write)} of {client(op)} was acknowledged at {moment(op['completed'])}."
     yield {
         "lost": f"No client deleted {write}, so it is lost.",
-        "stale": f"{capitalize(write)} was stored before and is present later, so the read was stale.",
+        "stale": f"{capitalize(write)} was stored before the read and was still there afterwards, so the read was stale.",
         "resurrected": f"No client deleted or repeated {write}.",
         "vanished": f"No client deleted {write}.",
         "unexpected": f"{capitalize(write)} must not be there: {finding.get('why', 'no client added it')}.",

@@ -41,7 +41,7 @@ class Etcd(Kind):
             (Setting("election-timeout", "500", unit=0.001), Setting("heartbeat-interval", "50", unit=0.001)),
             NEEDLESS_FAILOVERS,
             syntax="--{}={}",
-            note="Keep the timeout above ten round trips between the members.",
+            note="Keep the timeout above ten times the round-trip time between the members.",
             is_proven=True,
         ),
     )

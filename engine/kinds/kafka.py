@@ -84,8 +84,8 @@ class Kafka(Kind):
     )
     advice = {
         "no-recovery": Remedy(
-            "Check that a majority of the controllers runs, and that each partition has enough replicas in sync. "
-            "`kafka-topics.sh --describe --under-min-isr-partitions` lists those that don't."
+            "Check that a majority of the controllers is running, and that each partition has enough replicas in sync. "
+            "`kafka-topics.sh --describe --under-min-isr-partitions` lists the partitions with too few."
         )
     }
     stores = {"kafka": "engine.journeys.stores.kafka:read"}

@@ -125,7 +125,8 @@ class Mongodb(Kind):
             "Check that each transaction also updates the documents that it relies on. Snapshots allow write skew."
         ),
         "no-recovery": Remedy(
-            "Check in `rs.status()` that a majority of the voting members runs, and that one has a priority above 0."
+            "Check in `rs.status()` that a majority of the voting members is running, "
+            "and that one of them has a priority above 0."
         ),
     }
     stores = {"mongodb": "engine.journeys.stores.mongodb:read"}

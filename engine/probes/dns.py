@@ -25,7 +25,7 @@ class Dns(Probe):
     good: str = param(
         "answer",
         choices=("answer", "found"),
-        help="Accept any response, or only one that contains the name.",
+        help="Whether any DNS response counts as healthy, or the name must resolve.",
     )
     nodes: str = nodes_param()
     libraries: ClassVar[tuple[str, ...]] = ("dns.message",)

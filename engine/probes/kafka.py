@@ -58,7 +58,7 @@ class Kafka(Probe):
         ),
     )
     topic: str = param(
-        "", help="Topic to check. Nothing is written to it. Default: the connection's option `topic`."
+        "", help="Topic to check. Nothing is written to this topic. Default: the connection's option `topic`."
     )
     group: str = param("", help="Consumer group whose lag is checked.")
     max_lag: int = param(

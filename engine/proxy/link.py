@@ -220,7 +220,7 @@ class Link:
     def tell_apart(self, members: Members) -> None:
         """From now on, finds out which of these `members` opened a connection, too. Raises Refused if it cannot."""
         if self._listener is None or self.protocol != "tcp":
-            raise Refused(f"The link proxy can't distinguish the senders to {self.listen}.")
+            raise Refused(f"The link proxy can't tell which node sends traffic to {self.listen}.")
         older = {name: processes for name, processes in self.members.items() if name not in members}
         known = {**members, **older}  # the first name counts where two have the same process
         if known == self.members and all(c.opener is not None for c in self.connections):

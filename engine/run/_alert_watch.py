@@ -27,7 +27,7 @@ MAX_SILENCE = 5.0  # seconds between two answers of the API; an alert may have c
 MAX_DELIVERY = (
     5.0  # seconds; an alert that shows up later than that counts from then, since a clock may be wrong
 )
-ONLY_WEBHOOK = f"Without {alertmanager.URL}, chaosboard can't see other receivers."
+ONLY_WEBHOOK = f"Without {alertmanager.URL}, chaosboard can't see alerts that are sent to other receivers."
 
 
 class AlertWatch:

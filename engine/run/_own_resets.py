@@ -16,7 +16,7 @@ PATIENCE = 30.0  # seconds after the first failure
 MAX_FAILED = 200  # passes
 MIN_GOOD = 8  # passes in a row
 SPEED_UP = 4  # times the rate of a journey
-REMEDY = "If the application worked before, it failed to reconnect. Restart it."
+REMEDY = "If the application worked before this run, it has probably failed to reconnect. Restart it."
 
 
 def _file(state: Path, service: Target) -> Path:
@@ -46,7 +46,7 @@ def note(directory: Path) -> str:
     if not (failed := start.get("failed_after_reset")):
         return ""
     what = f"chaosboard reset the connections to {join(start['reset'])} for its link proxy"
-    return f"{what}. {count(failed, 'request')} failed until the application had replaced them."
+    return f"{what}. {count(failed, 'request')} failed until the application had reconnected."
 
 
 class Healing:

@@ -94,7 +94,9 @@ def _budget(arguments: Any) -> float:
     if (given := getattr(arguments, "budget", None)) is None:
         return 0.0
     if not getattr(arguments, "changed", False):
-        raise BadInput([Problem("--budget", "Add --changed. Without it, all calls are tested anyway.")])
+        raise BadInput(
+            [Problem("--budget", "Add --changed. Without --changed, all calls are tested anyway.")]
+        )
     try:
         return 0.0 if given == "0" else units.parse(given, "duration")
     except ValueError as error:
@@ -105,7 +107,7 @@ def _known(arguments: Any, options: Options) -> Known | None:
     if not getattr(arguments, "changed", False):
         return None
     if arguments.resume or getattr(arguments, "verify", None) or options.tipping_point:
-        why = "This option makes its own plan. Leave out --resume, --verify and --tipping-point."
+        why = "This option chooses the tests itself. Leave out --resume, --verify and --tipping-point."
         raise BadInput([Problem("--changed", why)])
     if not arguments.baseline:
         raise BadInput([Problem("--changed", "Add --baseline with the --json file of a full assessment.")])

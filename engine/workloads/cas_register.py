@@ -20,7 +20,9 @@ class CasRegister(Keyed):
     tells_lost: ClassVar[bool] = True
     WRITES: ClassVar[tuple[str, ...]] = ("write", "cas")
 
-    cas: float = param(0.5, unit="share", help="Share of writes that compare and set.", least=0, most=1)
+    cas: float = param(
+        0.5, unit="share", help="Share of writes that are compare-and-set operations.", least=0, most=1
+    )
 
     def action(self) -> str:
         return f"compare, set and read {count(self.keys, 'register')}"

@@ -27,7 +27,7 @@ WORDS = {  # with the class of the pill
     UNVERIFIED: ("Not verified", "warn"),
 }
 UNDER_WAY = "The fault is being tested again. The finding closes if the test passes."
-RECREATING = "The fault must coincide with {}, so the test may take several runs."
+RECREATING = "The problem shows only if the fault coincides with {}, so the test may take several runs."
 GONE = "The same fault was tested again, and the problem is gone."
 STAYS_OPEN = "The finding stays open. Select Verify fix to add more runs."
 NEEDS_APPROVAL = "The test starts once it is approved."
@@ -121,7 +121,7 @@ def _outcome(row: Finding, run: Run | None, check: Assessment | None) -> Verific
     ran_at = max(_sources.began(run), row.seen_at) if run else row.seen_at
     passed = row.sources.filter(cleared_at__gt=ran_at).exclude(cleared_by=None).order_by("cleared_at").last()
     if passed and passed.cleared_at and not (check and check.created_at > passed.cleared_at):
-        text = "One test has passed, but another one showed this too. Select Verify fix to repeat that one."
+        text = "One test has passed, but a second test also found this problem. Select Verify fix to repeat the second test."
         return Verification(UNVERIFIED, text, Run.objects.filter(pk=passed.cleared_by_id).first())
     if unproven := _unproven(row, since=max(ran_at, check.created_at) if check else ran_at):
         return unproven

@@ -13,9 +13,7 @@ from engine.target import WORKER
 from engine.text import join, limit
 
 MAX_NAMES = 6
-NO_API = (
-    "ALERTMANAGER_URL is not set, so the run is inconclusive unless a webhook of your monitoring arrives."
-)
+NO_API = "ALERTMANAGER_URL is not set, so the run is inconclusive unless your monitoring calls chaosboard's webhook."
 
 
 def describe(recipe: Recipe) -> Iterator[str]:
@@ -78,7 +76,10 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
     if not recipe.has_users:
         return why_outage_lasts
     if recipe.action != RESTART and values["allowed"] == "outage" and values["outage"] >= values["duration"]:
-        return "The allowed outage is at least as long as the fault, so the run can pass with users down throughout."
+        return (
+            "The allowed outage is at least as long as the fault, "
+            "so the run can pass even if the service is down the whole time."
+        )
     if not why_outage_lasts or recipe.service.kind == WORKER:
         return why_outage_lasts
     if values["allowed"] == "errors":

@@ -61,7 +61,7 @@ def suggest(document: Json) -> Suggestions:
         ]:
             notes.append(f"Left out the requests that {why}: {_some(shapes)}.")
     if spare := [one.source for one in chosen[MAX_TRIED:]]:
-        notes.append(f"Not tried: {_some(spare)}. To choose journeys, run fewer tests.")
+        notes.append(f"Not tried: {_some(spare)}. Run only the tests that you want to turn into journeys.")
     return Suggestions([Suggestion(one.paste(), one.source) for one in chosen[:MAX_TRIED]], notes)
 
 

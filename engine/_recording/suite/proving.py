@@ -27,7 +27,7 @@ def prove(
     behind, notes = Behind([page.service, *stores]), list[str]()
     for paste, source in suggestions:
         if sum(not played.error for played, _ in tried) == MAX_JOURNEYS:
-            notes.append(f"Not tried: {source}. To choose journeys, run fewer tests.")
+            notes.append(f"Not tried: {source}. Run only the tests that you want to turn into journeys.")
             continue
         learning = survey.learning(behind.services[0], behind.services[1:])
         earlier, about = behind.outside, source and f" of {source}"

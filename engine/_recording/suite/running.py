@@ -47,11 +47,12 @@ def check(command: Sequence[str]) -> None:
         )
     if seccomp.why_not_started(command[0]):
         raise Refused(
-            f"Can't record {command[0]}: it is a snap.", "Run its program in /snap/NAME/current/bin."
+            f"Can't record {command[0]}: it is a snap.",
+            "Run the program directly from /snap/NAME/current/bin.",
         )
     if seccomp.why_not_available():
         raise Refused(
-            "Can't watch a command here: that needs Linux 5.6, outside `exec`, and SYS_PTRACE in a container.",
+            "Can't watch a command here: that needs Linux 5.6, and SYS_PTRACE in a container. It also doesn't work under `exec`.",
             f"Meet these requirements, or {INSTEAD}",
         )
 

@@ -37,7 +37,7 @@ REPEATED_WRITE = (
     "Otherwise, don't retry a write that got no response."
 )
 LEFT_WRITE = (
-    "If that write is wrong without the later steps, do it last, or reverse it when a later call fails. "
+    "If a failed request must not leave that write in place, do the write last or reverse it on failure. "
     "Add a data check for each write to see what remains."
 )
 GAPS = {

@@ -49,7 +49,7 @@ def _missing(findings: Sequence[Finding], among: Sequence[Finding]) -> list[Find
 
 
 def _suspected(finding: Finding) -> str:
-    return f"Suspected {finding.kind}: {finding.text} It counts once a second run confirms it."
+    return f"Suspected {finding.kind}: {finding.text} It becomes a finding once a second run confirms it."
 
 
 def _found(habit: Sequence[Finding]) -> str:

@@ -20,7 +20,8 @@ ADD_RULE = (
     "If such a rule exists, check its expression, its `for` duration and the scrape interval."
 )
 ADD_LABELS = (
-    " Other alerts fired. If one of them is about {service}, put its `service` or `job` into `alert_labels`."
+    " Other alerts fired. "
+    "If one of them is about {service}, add that alert's `service` or `job` label to `alert_labels`."
 )
 UNWANTED = (
     "Unwanted alert",
@@ -33,7 +34,7 @@ OTHER_LABELS = (
 LATE_RULE = "Late alert", "Shorten the alert rule's `for` duration, or the scrape and evaluation intervals."
 LATE_ROUTE = (
     "Late notification",
-    "Check the `group_wait` and `group_interval` of the alert's route, and the `for` of its rule.",
+    "Check the `group_wait` and `group_interval` of the alert's route, and the `for` duration of the alert rule.",
 )
 BY_DELIVERY = {
     delivery.UNROUTED: ("Alert routed to no one", "Route the alert to a receiver that notifies someone."),
@@ -72,7 +73,7 @@ def _title_and_fix(alerting: Alerting, alert: Alert | None, within: float) -> tu
             return OTHER_LABELS
         return "Missing alert", ADD_RULE + (ADD_LABELS if alerting.has_unrelated else "")
     if alert.muted:
-        return "Muted alert", f"The alert was {alert.muted}. Remove what mutes it in Alertmanager."
+        return "Muted alert", f"The alert was {alert.muted}. Unmute the alert in Alertmanager."
     return BY_DELIVERY.get(
         alert.delivery, LATE_RULE if (alerting.fired_after or 0.0) > within else LATE_ROUTE
     )

@@ -62,7 +62,7 @@ LOOK_CLOSER = "Find the cause in the run's errors and logs, or accept the findin
 OF_BALANCER = "Check how soon the load balancer uses a node again after it has failed."
 STILL_THERE = "The run still shows this finding."
 OTHER_FAULT = "The run did not test the same fault."
-SHORTER_FAULT = "The run's fault was shorter than the one that showed this finding."
+SHORTER_FAULT = "The run's fault was shorter than the fault that revealed the problem."
 
 
 def missed_by_service(result: Result) -> list[Judgement]:

@@ -82,7 +82,7 @@ def _replicas(result: Result) -> Iterator[Advice]:
     if differing := result.cluster.replicas_that("differs") if result.cluster else []:
         yield Advice(
             f"Rebuild the data of {text.join(differing)} from another node. "
-            "A replica that differs can lose writes for good when it becomes the leader."
+            "If a replica with different data becomes the leader, writes can be lost permanently."
         )
 
 
@@ -94,7 +94,7 @@ def _effects(result: Result) -> Iterator[Advice]:
         )
     if any(effect.partial for effect in effects):
         yield Advice(
-            "Store a pending record before you call another party, or undo the call when the rest fails."
+            "Store a pending record before you call another service, or undo the call if a later step fails."
         )
     if any(effect.lost and effect.verdict is Verdict.VIOLATED for effect in effects):
         yield Advice(
@@ -161,7 +161,8 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
             yield Advice(f"Set a shorter timeout on the calls to {service}, or add a circuit breaker.")
     elif result.impact == "slower" and is_behind:
         yield Advice(
-            f"To wait less for {service}, give its callers a timeout. A read can then use another node or older data. "
+            f"Set a timeout on the calls to {service}, so that callers wait less. "
+            "After a timeout, a read can fall back to another node or to cached data. "
             "A write must fail clearly, or be repeated with an idempotency key."
         )
     elif result.impact == "slower":
@@ -169,11 +170,12 @@ def _users(result: Result, kind: str, *, single: bool) -> Iterator[Advice]:
     elif is_behind and users.timed_out > users.errors:
         yield Advice(
             f"Limit how long requests wait for {service}, so that users get an answer or a clear error. "
-            "If they may wait longer, raise the timeout of the journey or check."
+            "If a longer wait is acceptable, raise the timeout of the journey or check."
         )
     elif is_behind and has_hung and wait >= max(LONG_WAIT, slow_above(users.usual_p99 or 0.0)):
         yield Advice(
-            f"Set a shorter timeout on the calls to {service}. Then use another node, or answer without it."
+            f"Set a shorter timeout on the calls to {service}. "
+            "When a call times out, try another node or respond without the result."
         )
     elif called:
         yield Advice(f"Handle the errors of {service}, and answer without it where you can.")

@@ -12,7 +12,7 @@ from engine.assessment.questions import Trait, named
 from engine.judge.call_result import CallsUnderFault
 
 WAITS = (
-    Reason("More faults that make calls hang would only show the same missing timeout.", Cause.NO_TIMEOUT),
+    Reason("Making more calls hang would only show the same missing timeout.", Cause.NO_TIMEOUT),
     "Set the timeout, and assess again.",
 )
 CONFIRMING = 2  # runs

@@ -16,7 +16,10 @@ from engine.target import split_address
 
 ENDLESS = 30.0  # seconds of a wait that the rollback has ended
 UNTIL_DEATH = 25.0  # seconds of a wait that the death of its process has ended
-SEVERAL = "Several calls of {} waited at once, so their stacks can't be told apart. Verify the finding to get its line of code."
+SEVERAL = (
+    "Several calls of {} waited at once, so their stacks can't be told apart. "
+    "Verify the finding to locate the line of code that waits."
+)
 
 
 class HeldCall(NamedTuple):

@@ -19,7 +19,7 @@ class HalfOpen(Question):
         if kinds.of(subject.service.kind).has_heartbeats:
             return []
         if not subject.at_caller:
-            raise Refused("Testing for dead connections needs a fault on the caller's side.")
+            raise Refused("Testing for dead connections needs a fault that is injected on the caller's side.")
         # The pause keeps calls from being under way, so that chance does not decide what is tested.
         way = subject.timing.until_timeout("half-open", {**subject.calls, "idle": "100ms", "may_miss": True})
         return [[way._replace(usual=way.usual - 1, until=Until(LEAST, MIN_PASSES, discarded=True))]]

@@ -32,8 +32,9 @@ class BlindHealthCheck(Rule):
     title = "Blind health check"
     harm = 10
     fix = (
-        "Alert on the journeys or the error rate of {service}. Keep {dependency} out of its readiness and liveness "
-        "checks: they would take all replicas out at once."
+        "Add an alert for failing user requests or for the error rate of {service}. "
+        "Keep {dependency} out of its readiness and liveness "
+        "checks. Otherwise one outage takes all replicas out of service."
     )
     identity = ("service",)
     charts_health = True
@@ -62,7 +63,7 @@ class BlindHealthCheck(Rule):
                     if service.kind == "http"
                     else f"{name} has no health page"
                 )
-                remedy = "Set the path of its connection, such as /health."
+                remedy = "Enter a health check path, such as /health, in the service's connection settings."
                 yield NotMeasured(f"Health check: {why}", remedy, place=(name, name, ""))
         if journeys := [
             j

@@ -10,7 +10,10 @@ from engine.assessment.rules._directness import directness_by
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.journey_result import DUPLICATED
 
-WITHOUT_FAULT = "Reject the second write, for example with a unique constraint. Search your logs for the test IDs to find it."
+WITHOUT_FAULT = (
+    "Reject the second write, for example with a unique constraint. "
+    "Search your logs for the test IDs to find that write."
+)
 
 
 class DuplicateEffect(Rule):

@@ -14,7 +14,7 @@ from engine.kinds import of as kind_of
 
 OF_KILLED_WORKER = (
     "Acknowledge each job only when it is done, so that it stays in its queue if the worker dies. "
-    "If the queue still has these jobs, shorten the time after which it delivers them again."
+    "If the queue still has these jobs, shorten its redelivery timeout."
 )
 _OF_FAILED_JOB = (
     "Make {worker} retry a job when its call to {dependency} fails, "
@@ -39,7 +39,10 @@ class LostEffect(Rule):
 
     title = "Lost job"
     harm = 80
-    fix = "Return an error if a write fails. If the work follows the response, keep it in an outbox until it is done."
+    fix = (
+        "Return an error if a write fails. "
+        "If work continues after the response is sent, keep the job in an outbox until it is done."
+    )
     identity = ("service",)
     category = DATA
     chart = kinds.MARKS
@@ -58,7 +61,9 @@ class LostEffect(Rule):
         if loss := losses.get(Cause.WAITING):
             reason = f"Lost jobs: {loss.service} had not resumed its work, so the missing jobs may still wait"
             yield NotMeasured(
-                reason, "See why it was idle, or let the data check wait longer.", is_inconclusive=True
+                reason,
+                "Find out why the service was idle, or let the data check wait longer.",
+                is_inconclusive=True,
             )
         if loss := losses.get(Cause.UNDECIDED):
             yield _of_queue_or_worker(observation, loss)

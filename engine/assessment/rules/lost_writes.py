@@ -15,7 +15,7 @@ from engine.target import WORKER
 from engine.text import count
 
 UNCHECKED = "Make {} check the result of each write, flush and close, and return an error if one fails."
-IN_PLACE = "Make {} write a new file, check that it is whole, and then rename it over the old one."
+IN_PLACE = "Make {} write a new file, check that it is complete, and then rename it over the old one."
 
 
 class LostWrites(Rule):

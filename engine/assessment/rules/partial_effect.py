@@ -26,7 +26,7 @@ class PartialEffect(Rule):
     harm = 85
     fix = (
         "Make {service} store a pending record before it calls the other service. Complete the record afterwards, "
-        "or undo the call if the rest fails, for example with a refund."
+        "or undo the call if a later step fails, for example with a refund."
     )
     identity = ("service",)
     category = DATA

@@ -69,14 +69,17 @@ def _only_node(observation: Observation, journeys: list[Seen]) -> Found:
 def _no_failover(observation: Observation, journeys: list[Seen]) -> Found:
     name, node = observation.dependency, "the leader" if observation.has(Trait.HITS_LEADER) else "one node"
     what = f"failed {failures(journeys)}, with no failover in {text.seconds(observation.duration)}"
-    fix = f"Make the failover of {name} automatic, and give its callers all of its nodes."
+    fix = f"Make the failover of {name} automatic, and give its callers the addresses of all nodes."
     elections = (
         change.elected_at for change in observation.result.leader_changes if change.to != change.from_
     )
     start = observation.fault.injected_at
     if elected := [at for at in elections if at is not None and start < at < observation.end - LAST_PASSES]:
         what = f"failed {failures(journeys)}, although another node was the leader after {text.seconds(elected[0] - start)}"
-        fix = f"Make the callers of {name} follow a failover: give them all nodes, or an address that moves with the leader."
+        fix = (
+            f"Make the callers of {name} follow a failover: "
+            "give them every node's address, or one that always points to the leader."
+        )
     sentence = f"{_verb(observation)} {node} of {name} {_stayed_down(observation, journeys) or what}"
     return Found(name, sentence, journeys, fix=fix, directness=1)
 
@@ -102,7 +105,7 @@ def _frozen_node(observation: Observation, hit: list[Seen]) -> Outcome:
         "set connect and read timeouts, try another node, and check health with a request instead of a connection."
     )
     if paths.in_background(observation.plan, name):
-        fix = f"Let the nodes of {name} take jobs from one queue, and let their locks and claims expire."
+        fix = f"Let the nodes of {name} take jobs from one queue. Make job locks expire, so that another node can take over."
     sentence = f"Freezing one node of {name} failed {failures(journeys)}, with no failover in {lasted}"
     return Found(name, sentence, journeys, fix=fix)
 

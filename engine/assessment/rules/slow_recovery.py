@@ -26,8 +26,9 @@ class SlowRecovery(Rule):
     title = "Slow recovery"
     harm = 40
     fix = (
-        "Make {service} try {dependency} again within seconds: cache no errors, cap the backoff of reconnects, "
-        "and shorten the open time of its circuit breaker."
+        "Make {service} try {dependency} again within seconds of a failure. "
+        "Do not cache errors, limit the delay between reconnects, "
+        "and shorten the time that the circuit breaker stays open."
     )
     category = RECOVERY
     explains = ("stale-connection",)
@@ -50,7 +51,9 @@ class SlowRecovery(Rule):
         caller, name = observation.caller(late[0]), observation.dependency
         if observation.on_nodes and paths.service(observation.plan, name).port_only:
             why = f"Recovery: {name} may have opened its port before it could answer"
-            return NotMeasured(why, f"Replace port_only of {name} with a health page or a login.")
+            return NotMeasured(
+                why, f"Give {name} a health page or a login, and remove its `port_only` setting."
+            )
         return Found(
             caller,
             f"{text.capitalize(named(late))} still failed for {text.seconds(delays[late[0].name])} {observation.afterwards}",

@@ -21,7 +21,7 @@ class StaleAddress(Rule):
 
     title = "Stale address"
     harm = 65
-    fix = "Make {service} look up the name of {dependency} for each new connection, or cache it for its TTL at most."
+    fix = "Make {service} look up the name of {dependency} for each new connection, or cache the address no longer than its TTL."
     category = RECOVERY
     explains = ("no-reconnect", "slow-recovery", "hard-dependency")
     provoked_by = Trait.MOVES

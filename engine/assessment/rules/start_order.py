@@ -11,7 +11,7 @@ from engine.assessment.sign import named, worst_first
 from engine.json_object import Json
 from engine.judge.journey_result import FAILED, LOST
 
-CONNECT_LATER = "Make {} retry its first connection to {} until it succeeds, or exit and be restarted."
+CONNECT_LATER = "Make {} retry its first connection to {} until it succeeds. Or let it exit, so that its supervisor restarts it."
 LIMITS = {
     "systemd": "set Restart=always, RestartSec=2 and StartLimitIntervalSec=0",
     "supervisord": "set autorestart=true and raise startretries",

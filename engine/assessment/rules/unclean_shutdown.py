@@ -15,12 +15,15 @@ from engine.target import WORKER
 OF_JOBS = (
     "At the stop signal, make {} take no new jobs, and finish or requeue its current jobs before it exits."
 )
-OF_KILLED = "Make {} handle the stop signal within its grace time. As PID 1 it needs a handler, and a start script must use exec."
+OF_KILLED = (
+    "Make {} handle the stop signal within its grace time. "
+    "A process that runs as PID 1 needs its own signal handler. A start script must launch the program with `exec`."
+)
 OF_ERRORS = (
     "At the stop signal, make {} finish its open requests first, and only then close its pools and clients."
 )
 OF_PODS = (
-    "Give {0} a preStop hook that sleeps 5 s, so that its Service drops the pod first. "
+    "Give {0} a preStop hook that sleeps 5 s, so that its Service stops sending requests before the pod shuts down. "
     "At SIGTERM, make {0} finish its open requests before it exits."
 )
 OF_REFUSED = " Also give it a readiness probe, so that new pods get no requests before they listen."

@@ -12,7 +12,7 @@ class Anomaly(NamedTuple):
 TIMED = " in real time"
 NAMES = {
     "not linearizable": Anomaly(
-        "Not linearizable", "No single copy of the data could have given these answers."
+        "Not linearizable", "Clients got answers that would be impossible with a single copy of the data."
     ),
     "not sequentially consistent": Anomaly(
         "Not sequentially consistent", "No single order of operations explains what all clients saw."

@@ -231,7 +231,10 @@ def _threads(pid: int, node: Node, preloads: Preloads | None, root: str, own: li
     if state == "gone" or under_exec.is_own(pid):
         return []
     if state in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP) or processes.is_frozen(pid):
-        raise Unreachable("its process was paused.", "Inject the fault into its dependency only.")
+        raise Unreachable(
+            "its process was paused.",
+            "Inject the fault only into the dependency, so that this service keeps running.",
+        )
     program = os.path.basename(os.readlink(f"/proc/{pid}/exe")).removesuffix(" (deleted)")
     if _is_store(program, Path(f"/proc/{pid}/cmdline").read_text("utf-8", "replace").split("\0")):
         raise Refused("it is a data store.", "Look at the stacks of its callers.")

@@ -81,7 +81,7 @@ def why_not_replaced(api: Any, task: Task, *, graceful: bool = False) -> str:
         t for t in tasks if t["Spec"] == spec and t["Status"]["State"] in ("failed", "complete", "rejected")
     ]
     if condition == "none" or (graceful and condition == "on-failure"):
-        return f"Swarm would not replace {task['slot']}: its restart condition is {condition}. Set it to any."
+        return f"Swarm would not replace {task['slot']}: its restart condition is {condition}. Set the condition to `any`."
     if most and not policy.get("Window") and len(ended) >= most:
         return f"Swarm would not replace {task['slot']}: it has used its restart attempts. Allow more."
     return ""

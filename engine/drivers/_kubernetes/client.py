@@ -64,7 +64,7 @@ def _connect(kubeconfig: str, context: str) -> Any:
 def _unconfigured(why: str) -> Unreachable:
     return Unreachable(
         f"No Kubernetes cluster is configured: {why.rstrip('.')}.",
-        "Give its kubeconfig file and its context, or run inside the cluster.",
+        "Enter a kubeconfig file and a context, or run chaosboard inside the cluster.",
     )
 
 

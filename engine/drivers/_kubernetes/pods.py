@@ -42,7 +42,7 @@ def find(api: Api, namespace: str, pod: str, selector: str, workload: str, index
     candidates = sorted((member for member in pods if not ending(member)), key=order)
     if index >= len(candidates):
         raise NoPod(
-            f"{whose} has {len(candidates)} pods in namespace {namespace}, so there is no number {index}.",
+            f"{whose} has {len(candidates)} pods in namespace {namespace}, so there is no pod number {index}.",
             "Pods are numbered from 0.",
         )
     return candidates[index]

@@ -71,7 +71,7 @@ class InKernel:
             return "open connections are reset at its start and closed at its end"
         return (
             f"Calls from {captured['name']} to {captured['to']} use a link proxy. "
-            "chaosboard resets them once before the baseline, and closes them after the recovery."
+            "chaosboard resets these connections once before the baseline, and closes them after the recovery."
         )
 
     def act(self, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:

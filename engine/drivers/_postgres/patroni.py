@@ -60,7 +60,7 @@ class Api:
             why = "refuses the login" if login else "wants a login"
             raise Refused(f"Patroni's API {why}.", "Set manager_login to user:password in the connection.")
         if status == 403:
-            remedy = "Add this host to its allowlist, or a client certificate to the connection."
+            remedy = "Add this host to Patroni's allowlist, or add a client certificate to the connection."
             raise Refused(f"Patroni's API refuses chaosboard: `{text}`.", remedy)
         return status, text
 

@@ -90,9 +90,7 @@ def _why_not_first(cluster: Json) -> str:
     if running := [name for name, data in cluster["members"].items() if _servers(data)]:
         return f"it waits for {join(running)} to start or stop."
     if unknown := [name for name, state in states.items() if state.seqno < 0]:
-        return (
-            f"the last transaction of {join(unknown)} is unknown. Bootstrap the most advanced node by hand."
-        )
+        return f"the last transaction of {join(unknown)} is unknown. Bootstrap the node with the newest data by hand."
     first = max(sorted(states), key=lambda name: (states[name].seqno, states[name].left_last))
     return "" if first == cluster["name"] else f"{first} has the latest transaction, and must start first."
 

@@ -106,7 +106,9 @@ class PostgresStore:
         if servers.is_standby(me):
             raise Refused(f"{failure}: {node.name} is a standby.", "Select the leader.")
         if is_superuser and not may_end:
-            raise Refused(f"{failure}: it is a superuser, and the login is not.", f"Log in as {user}.")
+            raise Refused(
+                f"{failure}: that user is a superuser, and chaosboard's login is not.", f"Log in as {user}."
+            )
         if not may_end or not _may_change(servers, me, place):
             raise Refused(
                 f"{failure}: the login lacks permission.",

@@ -105,7 +105,10 @@ def _why_left_out(option: str) -> str:
     if option == "authority":
         return "-authority is left out. Set `host` in the service’s connection, or the header Host."
     if option == "proto":
-        return "-proto is left out. Without reflection, set `descriptors` to a file from `protoc --descriptor_set_out`."
+        return (
+            "-proto is left out. If the server has no gRPC reflection, "
+            "set `descriptors` to a file from `protoc --descriptor_set_out`."
+        )
     return (
         f"-{option} is left out{': the service’s connection sets it' if option in OF_THE_CONNECTION else ''}."
     )

@@ -16,10 +16,10 @@ class _OpenConnectionsFault(_LinkFault):
     idle: float = param(
         0.0,
         unit="duration",
-        help="Pause journeys and probes before the injection, and for this long after it.",
+        help="Journeys and probes pause for the injection, and resume after this time.",
         most=30.0,
     )
-    may_miss: bool = param(False, help="Count the fault as tested even if it finds nothing to hit.")
+    may_miss: bool = param(False, help="Count the fault as tested even if no open connection is affected.")
 
     def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
         effect = super().effect(driver, node, captured, mark)

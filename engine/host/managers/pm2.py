@@ -177,7 +177,9 @@ def _app_at(daemon: int, port: int, apps: tuple[App, ...]) -> str:
                         held = psutil.Process(app.pid).net_connections("tcp")
                         if any((s.laddr[1:], s.raddr[1:]) == ((port,), (own,)) for s in held):
                             return app.name
-    raise Unreachable(f"No pm2 app accepts connections on port {port}.", "Name an instance by its pid_file.")
+    raise Unreachable(
+        f"No pm2 app accepts connections on port {port}.", "Set `pid_file` to choose one instance of the app."
+    )
 
 
 def _id_of(pid: int) -> int | None:

@@ -76,8 +76,8 @@ SAFEGUARDS = (
     replace(SERIALIZABLE, setups=(PLAIN, GROUP)),
     replace(
         SERIALIZABLE,
-        note="Galera isolates transactions only within one node, so send them all to one.",
-        if_set="Check that transactions on the same rows go to one node. Galera isolates them only within a node.",
+        note="Galera isolates transactions only within one node, so send them all to the same node.",
+        if_set="Check that transactions on the same rows go to one node. Galera isolates transactions only within a node.",
         setups=(GALERA,),
         is_proven=False,
     ),

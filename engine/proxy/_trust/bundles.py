@@ -20,7 +20,10 @@ CURL, REQUESTS, AWS = "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"
 VARIABLES = (FILE, FOLDERS, CURL, REQUESTS, AWS, NODE, GRPC)
 CA = "ca.pem"  # in the folder: chaosboard's CA alone
 UNREADABLE = "Can't read {}={}, so its clients may not trust chaosboard's CA. Correct or unset the variable."
-HIDDEN = "The script's default for {} no longer applies. Set the variable before you run `exec`, which then adds to it."
+HIDDEN = (
+    "The script's default for {} no longer applies. "
+    "Set the variable before you run `exec`, so that `exec` extends your value."
+)
 
 
 def write(hosts: Sequence[str], folder: Path, caller: Caller) -> Grant:

@@ -15,11 +15,11 @@ from engine.text import join
 
 CAVEATS = (
     "These files contain this host's root certificates. "
-    "If a caller uses other roots, point these variables at them and run this command again.",
+    "If a caller uses other root certificates, set these variables to its certificate file and run this command again.",
     "REQUESTS_CA_BUNDLE and CURL_CA_BUNDLE override Session.verify in the requests library. "
-    "Leave both out if a caller sets it.",
+    "Leave both variables out if your application sets Session.verify.",
     "AWS_CA_BUNDLE overrides ca_bundle in ~/.aws/config. "
-    "Leave it out if a caller uses that setting, and for the AWS SDK for Go.",
+    "Leave the variable out if your application uses ca_bundle or the AWS SDK for Go.",
 )
 
 

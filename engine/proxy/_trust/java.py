@@ -17,7 +17,8 @@ STORE, TYPE, PASSWORD = (f"-Djavax.net.ssl.trustStore{part}=" for part in ("", "
 COPY = "chaosboard-cacerts.p12"
 UNTRUSTING = "Java won't trust chaosboard's CA: {}. Faults inside its HTTPS calls are not tested."
 OTHER_JAVA = (
-    "Can't tell which Java the command starts. If its cacerts has private CAs, set JAVA_HOME to that Java."
+    "Can't tell which Java the command starts. "
+    "If you added private CAs to that Java's cacerts file, set JAVA_HOME to its directory."
 )
 _OURS = re.compile(rf"\s*{STORE}('[^']*{COPY}'|\S*{COPY})")  # from an earlier start
 _HOME = re.compile(r"""([^\s"'=:]+)["']?/bin/java\b|\bJAVA_HOME=["']?([^\s"';]+)""")

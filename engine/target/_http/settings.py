@@ -77,13 +77,20 @@ class DataRequests:
         help="Status codes that mean the write did not happen. Any other non-2xx status counts as an unknown outcome.",
     )
     remove: str = param(
-        "", help="Request that deletes a {key}, or all keys with a {prefix}. Default: keys are kept."
+        "",
+        help=(
+            "Request that deletes test data. Use {key} for one key, "
+            "or {prefix} for all keys with that prefix. Default: keys are kept."
+        ),
     )
     encoding: str | None = param(None, choices=("base64",), help="Encoding of the values in responses.")
     acknowledged: str = param(
         "", help="JSON condition that is true if a write succeeded. Default: any 2xx status."
     )
-    cas: str = param("", help="Request that writes only if the key has the {version} or the {old} value.")
+    cas: str = param(
+        "",
+        help="Compare-and-set request. Use {version} for the expected version, or {old} for the expected value.",
+    )
     cas_header: str = param("", help="Header of a compare-and-set, as in If-Match: {version}.")
     swapped: str = param(
         "",
@@ -92,8 +99,20 @@ class DataRequests:
     mismatch: Statuses = param(
         ["409", "412"], unit="names", help="Status codes of a refused compare-and-set."
     )
-    add: str = param("", help="Request that adds a {value} to the set {key}. Default: one key per value.")
-    list: str = param("", help="Request that lists the keys with a {prefix}, or the values of the set {key}.")
+    add: str = param(
+        "",
+        help=(
+            "Request that adds a value to a set. Use {value} for the value and {key} for the set's name. "
+            "By default, each value gets its own key."
+        ),
+    )
+    list: str = param(
+        "",
+        help=(
+            "Request that lists the stored data. "
+            "Use {prefix} to list keys by prefix, or {key} to list the members of a set."
+        ),
+    )
     items: str = param("", help="JSON path of that list. Default: the whole body.")
     local_read: str = param("", help="A read request that the node answers from its own copy of the data.")
     local_list: str = param("", help="A list request that the node answers from its own copy of the data.")
@@ -111,11 +130,12 @@ class DataRequests:
             raise BadParameter("cas", "Use the placeholder {version} or {old} here, or in cas_header.")
         if self.uses("cas", "version") and not self.version:
             raise BadParameter(
-                "version", "The cas request needs this field. Enter a JSON path, or header:ETag."
+                "version",
+                "This field is required when `cas` uses a version. Enter a JSON path, or header:ETag.",
             )
         if self.add and not self.list:
             raise BadParameter(
-                "list", "The add request needs this field. Enter the request that reads the set."
+                "list", "This field is required when `add` is set. Enter the request that reads the set."
             )
         _check_paths(self, "acknowledged", "swapped", "items")
 

@@ -84,7 +84,7 @@ def test_the_team_is_chosen_only_where_there_are_several(admin_client: Client) -
     assert taken.json()["error"] == "team: Unknown team “red”."
     Target.objects.update(team=red)
     taken = client.post("/api/v1/services", {**service, "name": "mine"}, "application/json")
-    assert "A service that you are not allowed to change has the address of a node" in taken.json()["error"]
+    assert "which you are not allowed to change, already uses the address of a node" in taken.json()["error"]
 
 
 @pytest.mark.slow

@@ -176,7 +176,7 @@ def test_it_is_open_until_each_experiment_that_showed_it_passes(admin_client, ki
     ran(other, lost)
     ran(other, sound)
     assert (finding().state, finding().experiment) == ("open", kill)
-    assert "another one showed this too" in words(admin_client, row.get_absolute_url())
+    assert "a second test also found this problem" in words(admin_client, row.get_absolute_url())
     assert verdict(kill.target) == ("violated", "0 of 1 faults passed; failed: kill")
     ran(kill, sound)
     assert history() == ["new", "fixed"]

@@ -78,8 +78,8 @@ def test_the_summary_names_the_nodes_and_the_risk(ada, orders):
     said = text(summary(ada, orders))
     assert said.startswith("Kills the leader of orders (now n1).")
     assert "n0 and n2 get no fault. Data is at risk." in said
-    assert "can pass with users down" not in said
-    assert "can pass with users down" in text(summary(ada, orders, outage="30s"))
+    assert "can pass even if the service is down" not in said
+    assert "can pass even if the service is down" in text(summary(ada, orders, outage="30s"))
 
 
 def test_a_leader_is_cut_off_from_its_peers_and_keeps_its_clients(ada):

@@ -31,7 +31,7 @@ def titles(run):
             "slow",
             "missed-limit:postgres:#7",
             "Slow calls from shop to postgres",
-            "give its callers a timeout",
+            "so that callers wait less",
         ),
         ("data", "lost-writes:redis", "Lost writes in redis", "`appendonly yes` and `appendfsync always`"),
         ("nginx", "no-timeout:nginx:shop", "Hanging calls from nginx to shop", "`proxy_read_timeout 3s;`"),

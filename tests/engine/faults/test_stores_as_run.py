@@ -118,7 +118,7 @@ def test_a_pooler_without_transactions_is_the_reason_for_no_lock(pg, state):
 def test_a_manager_of_roles_is_refused_the_sessions_of_a_superuser(pg, state):
     pg.execute("CREATE ROLE master LOGIN CREATEROLE IN ROLE pg_signal_backend")
     target = store("postgres", pg.info.port, user="master", database="board")
-    with pytest.raises(Refused, match="it is a superuser"):
+    with pytest.raises(Refused, match="that user is a superuser"):
         prepared(state, target, "one", "read-only", user="postgres")
 
 
