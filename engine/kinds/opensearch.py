@@ -62,6 +62,7 @@ class Opensearch(Kind):
             WAITS_FOR_DISK,
             "for each index",
             syntax="{}: {}",
+            is_proven=True,
         ),
         Safeguard(
             ("failover", "slow-failover"),

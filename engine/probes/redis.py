@@ -190,11 +190,12 @@ class _Session(Session, Leads):
             return None
 
     async def read_settings(self, names: Sequence[str]) -> AsyncGenerator[Json, None]:
+        of_server = (
+            [] if self.client.sentinel else [name for name in names if name not in _redis_failover.SETTINGS]
+        )
         with suppress(ServerError):  # hosted services disable CONFIG
-            for name in names:  # before Redis 7, it takes one name at a time
-                if name not in _redis_failover.SETTINGS and (
-                    pair := await self.client.call("CONFIG", "GET", name)
-                ):
+            for name in of_server:  # before Redis 7, it takes one name at a time
+                if pair := await self.client.call("CONFIG", "GET", name):
                     yield {name: pair[1].decode()}
         yield await _redis_failover.settings(self.client) or {}
 

@@ -27,7 +27,7 @@ def skipping_balancer(result: Result) -> Balancer | None:
                 continue
             since = fault.healed_at + LATE
         for row in result.measurements.get("logs", ()):
-            is_late = row.get("new") and row.get("fault") == fault.id and row["last_at"] >= since
+            is_late = row.get("new") and row.get("fault") == fault.id and row.get("last_at", 0.0) >= since
             if is_late and (advice := _libraries.for_skipped_nodes(row.get("text", ""))):
                 return Balancer(row["service"], advice)
     return None

@@ -15,6 +15,7 @@ from engine.faults import FaultTrait
 from engine.judge._users import LIMITS as USER_LIMITS
 from engine.judge._users import slow_above
 from engine.judge.cluster_limits import NEW_LEADER
+from engine.judge.cluster_result import Takeover
 from engine.judge.headline import only_lost
 from engine.judge.result import Result
 from engine.judge.single_leader import AT_ONCE
@@ -48,11 +49,15 @@ def for_limits(result: Result, kind: str, nodes: Collection[str]) -> list[Advice
 
 def is_alone(result: Result, nodes: Collection[str]) -> bool:
     """Whether no other node of the target could take over."""
-    if result.cluster and any(takeover.took_writes for takeover in result.cluster.takeovers):
+    if result.cluster and any(map(_is_during_fault, result.cluster.takeovers)):
         return False  # a partition lists the nodes of both sides
     return len(nodes) == 1 or any(
         nodes and set(f.nodes) >= set(nodes) for f in result.faults if not f.service
     )
+
+
+def _is_during_fault(takeover: Takeover) -> bool:
+    return takeover.took_writes or (takeover.after is not None and takeover.after <= takeover.fault_lasted)
 
 
 def for_anomalies(result: Result, kind: str, *, alone: bool) -> Advice:
@@ -220,7 +225,7 @@ def _recovery(result: Result, kind: str, *, single: bool, alone: bool) -> Iterat
         yield _no_takeover(result, kind)
     elif "recovers" in violated:
         yield Advice("Let another node take over, or restart sooner.")
-    elif NEW_LEADER in violated and not alone:
+    elif NEW_LEADER in violated and not single:
         yield _slow_failover(result, kind) if has_failed_over(result) else _no_takeover(result, kind)
     elif replaced and took and detect is not None and took > 4 * max(detect, 0.25) and recovery.broken:
         advice = _slow_failover(result, kind)

@@ -49,6 +49,11 @@ def advice(kind, parts, settings=""):
     return for_run(result(parts, settings), kind, NODES)[0]
 
 
+TAKEOVER = {"fault": "f0", "from": "n1", "to": "n2", "after": 30.0, "fault_lasted": 30.1}
+LATE_CUT = late("partition", 30) | {
+    "faults": CUT["faults"],
+    "cluster": {"nodes": NODES, "takeovers": [TAKEOVER]},
+}
 GALERA = "setup=Galera read_from=replicas client.isolation=serializable"
 PATRONI = "setup=Patroni ttl=30 loop_wait=2 retry_timeout=5 primary_start_timeout=300"
 
@@ -64,6 +69,7 @@ PATRONI = "setup=Patroni ttl=30 loop_wait=2 retry_timeout=5 primary_start_timeou
         ("mongodb", CUT, "w=1", "w: majority"),
         ("postgres", late("kill", 40), PATRONI, "primary_start_timeout: 0, ttl: 20"),
         ("postgres", late("pause", 30), PATRONI, "ttl: 20"),
+        ("postgres", LATE_CUT, PATRONI, "ttl: 20"),
     ],
 )
 def test_the_cause_decides_which_settings_to_change(kind, parts, settings, code):

@@ -41,6 +41,9 @@ sentinel down-after-milliseconds shop 60000
             until(lambda: failover(document) == expected)
             assert failover(service("redis", sentinel, sentinel="shop", password=PASSWORD)) == expected
             assert settings(document)["down-after-milliseconds"] == ["60000"]
+            assert "appendonly" not in settings(
+                service("redis", sentinel, sentinel="shop", password=PASSWORD)
+            )
             assert failover_of(Target.from_dict(document), live=False).seconds == 35
 
 
