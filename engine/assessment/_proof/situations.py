@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from engine.assessment import kinds, paths, questions, rules
+from engine.assessment import paths, questions, rules
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, Trait
 from engine.assessment.result import Finding
-from engine.journeys._passes.burst_log import JOBS, REQUESTS
+from engine.journeys._passes import burst_log
 from engine.judge.result import Fault, Result
 from engine.target import WORKER
 
@@ -21,11 +21,11 @@ class Situation(NamedTuple):
 
 JOB, WRITE, REQUEST, FAILOVER, BUSY_FAILOVER = "job", "write", "request", "failover", "busy-failover"
 SITUATIONS = {
-    JOB: Situation("a job in progress", 3, JOBS),
-    WRITE: Situation("a write in progress", 3, JOBS),
-    REQUEST: Situation("open requests", 3, REQUESTS),
+    JOB: Situation("a job in progress", 3, burst_log.JOBS),
+    WRITE: Situation("a write in progress", 3, burst_log.JOBS),
+    REQUEST: Situation("open requests", 3, burst_log.REQUESTS),
     FAILOVER: Situation("the leader", 1, hits_leader=True),
-    BUSY_FAILOVER: Situation("a leader with writes in progress", 5, JOBS, hits_leader=True),
+    BUSY_FAILOVER: Situation("a leader with writes in progress", 5, burst_log.JOBS, hits_leader=True),
 }
 # These questions arrange their situation themselves, or hit many requests.
 ARRANGED = LIFECYCLE | Trait.STOPS_REPLICATION | Trait.LOSES_RESPONSES | Trait.FILLS_DISK
@@ -59,7 +59,7 @@ def behind(finding: Finding, observation: Observation) -> str:
 
 def _may_be_of_worker(finding: Finding, observation: Observation) -> bool:
     """Unless a store is known to have lost the data, any worker that met the fault may have."""
-    if finding.kind == kinds.LOST_WRITES:
+    if finding.is_about(rules.About.STORE):
         return False
     callers = observation.step.callers if finding.is_about(rules.About.LOSSES) else ()
     suspects = (paths.service(observation.plan, name) for name in (finding.service, *callers))

@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 
-from engine.assessment import kinds
 from engine.assessment._proof import situations
 from engine.assessment._proof.trials import Trial
 from engine.assessment._runs import failures
@@ -11,7 +10,7 @@ from engine.assessment.result import Finding
 from engine.assessment.rules import About
 from engine.experiment import Experiment, Step
 from engine.faults import FaultTrait
-from engine.journeys._passes.burst_log import REQUESTS
+from engine.journeys._passes import burst_log
 from engine.judge.headline import rank_of
 from engine.judge.result import Result
 from engine.target import WORKER
@@ -33,11 +32,11 @@ def situation_of(finding: Finding, record: RunRecord) -> str:
         return finding.situation or ""
     has_failed_over = any(situations.has_failed_over(result, fault) for fault in result.faults)
     is_sudden = any(fault.has(FaultTrait.ENDS_NODE) for fault in result.faults)
-    if is_sudden and finding.kind == kinds.LOST_WRITES and _lost_few(result):
+    if is_sudden and finding.is_about(About.STORE) and _lost_few(result):
         return situations.BUSY_FAILOVER if has_failed_over else situations.WRITE
     if has_failed_over and any(map(_may_stop_leader, record.experiment.faults)):
         return situations.FAILOVER
-    if not is_sudden or finding.kind != kinds.MISSED_LIMIT:
+    if not is_sudden or not finding.is_about(About.LIMIT):
         return ""
     if _has_wrong_data(result) and not finding.limit:
         return situations.JOB if any(each.kind == WORKER for each in record.services) else situations.WRITE
@@ -68,7 +67,7 @@ def _cut_off_requests(record: RunRecord) -> bool:
     if any(rank_of(missed) not in ON_ERRORS for missed in failures.missed_by_service(record.result)[:1]):
         return False
     nodes = sum(len(fault.nodes) for fault in record.result.faults)
-    return record.experiment.burst == REQUESTS or users.failed <= MAX_OPEN * nodes
+    return record.experiment.burst == burst_log.REQUESTS or users.failed <= MAX_OPEN * nodes
 
 
 def recreating(experiment: Experiment, name: str) -> Experiment:
@@ -95,7 +94,7 @@ def passed_trial(record: RunRecord, finding: Finding) -> Trial:
 
 def has_same_loss(record: RunRecord, finding: Finding) -> bool:
     """A loss that is now blamed on another service may still be the same defect."""
-    if finding.kind == kinds.MISSED_LIMIT:  # no rule could judge the first run, as after a stall
+    if finding.is_about(About.LIMIT):  # no rule could judge the first run, as after a stall
         is_of_data = finding.situation in (situations.JOB, situations.WRITE)
         return is_of_data and finding.experiment == record.experiment_id and _has_wrong_data(record.result)
     if finding.experiment != record.experiment_id and not any(

@@ -136,7 +136,7 @@ class Rule(ABC):
 
 
 class _MissedLimit(Rule):
-    about = About.CALLS
+    about = About.CALLS | About.LIMIT
 
 
 class _InconsistentData(Rule):

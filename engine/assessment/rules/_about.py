@@ -20,3 +20,5 @@ class About(Flag):
     DUPLICATES = auto()  # or how many are duplicated
     SIDE_EFFECT = auto()  # it does not explain a missed limit of a run
     SETTINGS = auto()  # its fix quotes the settings of its service, so other teams get the general one
+    STORE = auto()  # the store itself is known to be at fault, and none of its callers
+    LIMIT = auto()  # a run missed one, and no rule explains why

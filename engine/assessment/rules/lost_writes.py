@@ -34,7 +34,7 @@ class LostWrites(Rule):
     category = DATA
     chart = kinds.MARKS
     needs = "a journey with a data check, and a store that can be killed"
-    about = About.LOSSES | About.SETTINGS
+    about = About.LOSSES | About.STORE | About.SETTINGS
 
     def is_tested_by(self, observation: Observation) -> bool:
         kind = paths.service(observation.plan, observation.dependency).kind
