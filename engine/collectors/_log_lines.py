@@ -21,6 +21,7 @@ _TROUBLE = re.compile(
 STATUS = re.compile(r"(?:\" |status(?:_?[cC]ode)?\"?[=:] ?)([1-5]\d\d)\b")  # of an HTTP response
 _ALARMS = ("err", "exception", "traceback", "fatal", "panic", "fail", "warn", "crit", '":50', '":60')
 _NUMBERED_LEVELS = {"10": "TRACE", "20": "DEBUG", "30": "INFO", "40": "WARN", "50": "ERROR", "60": "FATAL"}
+_PID = re.compile(r"(?:[(\[]|\b(?i:pid)\"?[=: ] ?| #)(\d{1,7})(?=[)\],\s}])")
 _STACK_FIELD = re.compile("stack|trace|exc|err|throw|cause", re.IGNORECASE)
 
 
@@ -48,6 +49,12 @@ def level_of(line: str) -> str:
     if _FAILURE.search(words):
         return "error"
     return "warning" if _TROUBLE.search(words) else "info"
+
+
+def pids_in(message: str) -> set[int]:
+    """The writers that a message names, as in `[412]` or `pid=412`. A heading and its traceback may have one each."""
+    found = (_PID.search(line, 0, 80) for line in message.split("\n", 2)[:2])
+    return {int(match[1]) for match in found if match}
 
 
 def may_alarm(text: str) -> bool:

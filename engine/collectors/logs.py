@@ -8,7 +8,7 @@ from typing import ClassVar
 from engine import _frames
 from engine.clock import now_ns
 from engine.collectors import Collector, NodeRecording, WatchedNode, _code_lines
-from engine.collectors._log_lines import cleaned, may_alarm
+from engine.collectors._log_lines import cleaned, may_alarm, pids_in
 from engine.collectors._log_patterns import Pattern, Patterns
 from engine.collectors._log_reader import LogReader, Message
 from engine.drivers._logs import files, node, reading
@@ -119,6 +119,7 @@ class _NodeLog:
         self._counts: dict[tuple[int, Pattern], _Count] = {}  # by the number of faults that had begun
         self._shown: set[tuple[int, Pattern]] = set()
         self._dropped = 0
+        self._why_skipped = ""  # a traceback that may be the node's
         self._began = now_ns()
 
     def poll(self) -> None:
@@ -135,7 +136,7 @@ class _NodeLog:
         self._record(now_ns())
         if self._dropped:
             self._watched.record({"dropped": self._dropped})
-        if why := self._logs.missing:
+        if why := self._logs.missing or self._why_skipped:
             self._watched.record({"missing": self._patterns.example(cleaned(why))})
 
     def _read(self, pace: reading.Pacer | None) -> None:
@@ -167,6 +168,8 @@ class _NodeLog:
         injections = sorted(self._watched.injections())
         if language := self._logs.only_language(source):
             messages = _tracebacks(messages, language)
+        elif (pids := self._logs.only_pids(source)) is not None:
+            messages = self._written_by(pids, messages)
         for message in messages:
             if pace:
                 pace()
@@ -188,6 +191,14 @@ class _NodeLog:
                 count = self._counts[key] = _Count(message.at, message.at, example)
             count.count += 1
             count.last_at = max(count.last_at, message.at)
+
+    def _written_by(self, pids: list[int], messages: Iterable[Message]) -> Iterator[Message]:
+        for message in messages:
+            writers = pids_in(message.text)
+            if writers and writers.issubset(pids):
+                yield message
+            elif message.is_trace and not writers:
+                self._why_skipped = self._logs.file_problem
 
     def _own(self) -> list[str]:
         """A folder is masked as in a frame, where a password that is also its name stays."""

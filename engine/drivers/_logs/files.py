@@ -1,6 +1,7 @@
 """The log files of one node. A file that several nodes write to is read for one of them, or for none.
 
 Services in different languages may share a file: each then gets the tracebacks of its own language.
+Other services that share a file get the messages that name one of their processes.
 """
 
 import os
@@ -38,6 +39,7 @@ class LogFiles:
         self.has_read = False
         self.runtimes: dict[int, str] = {}  # the language of each process, the main one first; "" if unknown
         self.shared: set[str] = set()  # the paths of which only the tracebacks in its language are its own
+        self.shared_by_pid: set[str] = set()  # the paths of which only the messages with its pids are its own
         self._claims = claims
         self._tails: dict[Key, Tail] = {}
         self._pids: set[int] = set()  # that had one of the files open
@@ -110,6 +112,9 @@ class LogFiles:
                 self.problem = f"{other} also writes to {tail.path}. Give each service its own log file."
                 if not self._history and self._is_only_reader_in_language(tail, sharing):
                     self.shared.add(tail.path)
+                    yield from tail.read()
+                elif not self._history and not self._unknown_writers(tail, sharing):
+                    self.shared_by_pid.add(tail.path)
                     yield from tail.read()
                 continue
             if self._history:

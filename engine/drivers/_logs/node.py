@@ -95,6 +95,14 @@ class NodeLogs:
         """The language whose tracebacks alone are the node's, if another service writes to that file too."""
         return self._files.language if source in self._files.shared else ""
 
+    def only_pids(self, source: str) -> list[int] | None:
+        """The node's processes, if only a pid tells its messages in that file from those of another service."""
+        return self._pids if source in self._files.shared_by_pid else None
+
+    @property
+    def file_problem(self) -> str:
+        return self._files.problem
+
     def close(self) -> None:
         self._files.close()
         if self._stream:

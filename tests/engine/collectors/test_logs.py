@@ -170,6 +170,17 @@ def test_a_file_of_two_services_is_blamed_on_neither(start: Start, log: Path, is
         )
 
 
+def test_a_message_in_a_shared_file_belongs_to_the_service_whose_pid_it_names(
+    start: Start, log: Path
+) -> None:
+    web, rates = start(), start("rates.db")
+    with collecting(web.service(), rates.service("rates")) as collected:
+        append(log, f"10:00 ({web.pid}) ERROR of web", f"ERROR pid={rates.pid} of rates", "ERROR of either")
+        collected.rows()
+    texts = [(each["service"], each["data"]["text"]) for each in collected.entries if "text" in each["data"]]
+    assert sorted((name, text.split()[-1]) for name, text in texts) == [("rates", "rates"), ("web", "web")]
+
+
 def test_a_child_that_a_server_has_just_started_may_share_its_log(start: Start) -> None:
     server = start()
     server.do("import subprocess; child = subprocess.Popen(['cat'], stdin=subprocess.PIPE)")
