@@ -178,6 +178,7 @@ def _sign(kind: str, observation: Observation, found: Found) -> Sign:
         chart=found.chart or finding.chart,
         effect=found.effect,
         marks=found.marks,
+        is_between=found.is_between,
         class_=RISK if found.is_risk else DEFECT,
     )
     if (harm := HARM_IN_DOUBT if found.call and found.is_risk else found.harm) is not None:

@@ -93,6 +93,7 @@ class Finding(JsonObject):
         "what the fault must meet to show it: job, write, request, failover or busy-failover. "
         "Empty if it does not depend on timing; null if unknown",
     ] = None
+    is_between: Annotated[bool, "whether the cause may lie anywhere from `service` to `dependency`"] = False
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
@@ -123,6 +124,8 @@ class Finding(JsonObject):
     @property
     def place(self) -> str:
         """What follows the title: `from shop to cache`, or `in cache`."""
+        if self.is_between:
+            return f"between {self.service} and {self.dependency}"
         is_of_calls = self.is_about(rules.About.CALLS) and self.dependency not in ("", self.service)
         return f"from {self.service} to {self.dependency}" if is_of_calls else f"in {self.service}"
 

@@ -16,7 +16,7 @@ TABLE: Table = {
     result.Finding: Fields(
         "kind service dependency journey text run key step fault question affected fix harm "
         "severity chart journeys runs marks covers new effect fault_duration class evidence "
-        "missing general_fix experiment label limit fault_kinds situation",
+        "missing general_fix experiment label limit fault_kinds situation is_between",
         signed_in="location cause library call shown_by code",
     ),
     result.Excerpt: Fields(signed_in="type node at text service count trace_id is_awaited"),

@@ -40,6 +40,7 @@ class Found:
     shown_by: tuple[str, ...] = ()  # all cells of the table of calls that did
     harm: int | None = None  # in place of the rule's
     suffix: str = ""  # of its key, which tells it from others of its kind
+    is_between: bool = False  # the cause may lie anywhere from `service` to the dependency
 
 
 @dataclass(frozen=True)

@@ -91,6 +91,8 @@ def _dropped(observation: Observation, loss: _losses.Loss) -> Found:
         )
         fix += _OF_SUBSCRIBER if kind_of(dependency.kind).has_pub_sub else ""
     sentence = f"{loss.text} {observation.circumstance}, although acknowledged"
+    if is_killed and is_worker:
+        sentence += f". When {loss.service} was back, it did not take up the missing work again"
     found = effect_rules.found(loss.service, sentence, loss.wrong)
     return replace(found, fix=fix, directness=is_killed - is_interrupted)
 
@@ -106,7 +108,9 @@ def _on_the_way(observation: Observation, loss: _losses.Loss) -> Found:
         f"Check that a failed write to {store} is retried or reported to the user. "
         f"Search the logs of {writers} for the lost test IDs."
     )
-    return replace(effect_rules.found(loss.service, sentence, loss.wrong), fix=fix, directness=-1)
+    return replace(
+        effect_rules.found(loss.service, sentence, loss.wrong), fix=fix, directness=-1, is_between=True
+    )
 
 
 def _of_queue_or_worker(observation: Observation, loss: _losses.Loss) -> Found:

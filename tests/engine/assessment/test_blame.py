@@ -132,6 +132,7 @@ def test_a_worker_whose_errors_match_the_loss_is_blamed_and_quoted(nodes):
 @pytest.mark.parametrize("errors", [0, 1])
 def test_without_matching_errors_the_loss_lies_between_the_request_and_the_store(errors):
     finding = lost_in_db(errors, vanished=0)
+    assert finding.place == "between api and db"
     assert "never seen in db" in finding.text
     assert "Search the logs of api and worker" in finding.fix
 
