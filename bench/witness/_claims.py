@@ -79,9 +79,10 @@ def _waited(facts: Facts, time: str) -> str:
     return "" if facts.slow(_seconds(time) - TOLERANCE) else f"the longest wait was {facts.longest:.1f} s"
 
 
-@_claim(FACT, r"\d requests? timed out")
-def _timed_out(facts: Facts) -> str:
-    return _waited(facts, f"{PATIENCE} s")
+@_claim(FACT, r"(\d+)(?: of [\d,]+)? requests? timed out")
+def _timed_out(facts: Facts, count: str) -> str:
+    """The witness sends its own requests, so it may miss what happened to a single one of chaosboard's."""
+    return _waited(facts, f"{PATIENCE} s") if int(count) > 1 else ""
 
 
 @_claim(FACT, r"equests took (?:twice|[\d,]+ times) as long|Slower for users")
