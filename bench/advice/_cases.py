@@ -62,23 +62,10 @@ def unisolated(system: servers.Servers) -> Case:
     )
 
 
-def slow(system: servers.Servers, setting: str, limit: int, *weak: str, is_silent: bool = False) -> Case:
-    fault: Json = {"for": "60s", "until": "new leader"}
-    fault |= (
-        {"partition": {"topology": "leader-alone"}}
-        if is_silent
-        else {"kill": {"nodes": "leader", "keep_down": True}}
-    )
-    finding: Finding = "slow-detection" if is_silent else "slow-failover"
-    return Case(
-        system,
-        finding,
-        setting,
-        {"new_leader_within": f"{limit}s"},
-        (fault,),
-        options={"rate": "5/s"},
-        weak=weak,
-    )
+def slow(system: servers.Servers, setting: str, limit: int, *weak: str) -> Case:
+    fault = {"for": "60s", "until": "new leader", "kill": {"nodes": "leader", "keep_down": True}}
+    expect = {"new_leader_within": f"{limit}s"}
+    return Case(system, "slow-failover", setting, expect, (fault,), options={"rate": "5/s"}, weak=weak)
 
 
 FLUSH = "innodb_flush_log_at_trx_commit"
@@ -93,15 +80,6 @@ CASES = (
     unisolated(servers.Postgres(nodes=1)),
     cut(servers.Patroni(), "synchronous_mode", 35),
     slow(servers.Patroni(synchronous=True), "primary_start_timeout", 8),
-    slow(
-        servers.Patroni(synchronous=True),
-        "ttl",
-        28,
-        "ttl: 45",
-        "loop_wait: 10",
-        "retry_timeout: 10",
-        is_silent=True,
-    ),
     crash(servers.Mariadb(), FLUSH, f"{FLUSH}=0"),
     unisolated(servers.Mariadb()),
     stale(servers.Galera(), "wsrep_sync_wait", f"{FLUSH}=0"),  # quick commits make a stale read likelier

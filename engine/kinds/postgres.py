@@ -162,7 +162,6 @@ class Postgres(Kind):
             _IN_PATRONI,
             syntax="{}: {}",
             setups=(PATRONI,),
-            is_proven=True,
         ),
         Safeguard(
             ("slow-detection",),
@@ -171,7 +170,6 @@ class Postgres(Kind):
             _IN_PATRONI,
             syntax="{}: {}",
             setups=(PATRONI,),
-            is_proven=True,
         ),
         SERIALIZABLE,
     )

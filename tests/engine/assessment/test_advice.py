@@ -74,7 +74,7 @@ PATRONI = "setup=Patroni ttl=30 loop_wait=2 retry_timeout=5 primary_start_timeou
 )
 def test_the_cause_decides_which_settings_to_change(kind, parts, settings, code):
     found = advice(kind, parts, settings)
-    assert (found.code, found.is_certain) == (code, True)
+    assert (found.code, found.is_certain) == (code, settings != PATRONI)  # its timeouts are not proven
 
 
 @pytest.mark.parametrize(
