@@ -165,7 +165,7 @@ for _ in range(2):
 
 
 def test_what_a_relay_cannot_do_is_refused(api: Caller) -> None:
-    with pytest.raises(Refused, match="links of UDP"):
+    with pytest.raises(Refused, match="UDP links"):
         build(REGISTRY.get("duplicate"), {"to": "127.0.0.1:1"}).capture(Outgoing(), api.node)
 
 
