@@ -257,7 +257,7 @@ def connections(state: Path, door: str) -> int:
 def test_single_packets_of_a_stream_are_refused_before_anything_is_hurt(
     state: Path, three: list[Talker]
 ) -> None:
-    with pytest.raises(Refused, match="links of UDP"):
+    with pytest.raises(Refused, match="UDP links"):
         hurt(state, three, Duplicate(nodes=["n1"], between="peers"), "duplicate")
     assert undo.records(state) == []
 

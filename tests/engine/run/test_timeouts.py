@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -22,7 +23,8 @@ def experiment(*states: dict[str, Any], **more: Any) -> Experiment:
 
 def prepared(defined: Experiment, target: Target, state: Path) -> runner._Run:
     options: Any = {"emit": print, "stop": str, "run_id": "r", "interventions": list, "watched": ()}
-    return runner._Run(defined, target, directory=state / "run", state=state, **options)
+    with patch("engine.run._check_cost.find", return_value=[]):  # only the preflight may reach the server
+        return runner._Run(defined, target, directory=state / "run", state=state, **options)
 
 
 def test_probes_without_a_timeout_use_that_of_their_service() -> None:
