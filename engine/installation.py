@@ -15,6 +15,7 @@ FILES = _PACKAGED if INSTALLED else ROOT  # holds templates/, static/, docs/ and
 # The commands as this user types them, for messages
 ENGINE = "chaosboard" if INSTALLED else "python -m engine"
 MANAGE = "chaosboard manage" if INSTALLED else "python manage.py"
+UP = "chaosboard up" if INSTALLED else "make up"
 
 
 def exec_prefix() -> str:

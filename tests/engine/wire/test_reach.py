@@ -66,4 +66,4 @@ async def test_a_redirect_does_not_lead_there(forbidden: str) -> None:
         session: Session = REGISTRY.get("http")().session(Node("n1", f"127.0.0.1:{port}"))
         reading = await session.look()
         await session.close()
-    assert f"{forbidden} is one of chaosboard's own" in reading.error
+    assert f"{forbidden} is chaosboard's own" in reading.error
