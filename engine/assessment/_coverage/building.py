@@ -11,6 +11,7 @@ from engine.assessment._timeouts import steps as held_calls
 from engine.assessment.course_record import Record
 from engine.assessment.observations import Observation
 from engine.assessment.plan_parts import HANGING, NotTested, Plan
+from engine.assessment.question_answers import answers
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, LEFT_OUT, UNKNOWN, CoverageRow
 
@@ -37,6 +38,7 @@ def table(plan: Plan, record: Record, history: Sequence[Observation], reading: R
         *_of_replaced(record),
         *measured.rows,
         *_of_searches(plan, record),
+        *_of_discarded_losses(record, reading),
     ]
     if not (proven or history):
         rows.append(planned.obstacle(plan, "No fault produced a result."))
@@ -54,6 +56,25 @@ def _of_replaced(record: Record) -> Iterator[CoverageRow]:
             yield replace(row, step=step.only([question]).key)
         else:
             yield CoverageRow(*place, LEFT_OUT, reason="This was already tested by failing single calls.")
+
+
+def _of_discarded_losses(record: Record, reading: Reading) -> Iterator[CoverageRow]:
+    """A run that a busy host has spoiled gives no finding. If it lost data, a clean repeat may be luck."""
+    if any(finding.is_about(rules.About.LOSSES) for finding in reading.findings):
+        return
+    reason = "A run lost data while this host was busy. A repeat lost nothing, which may be luck."
+    for step, result in record.runs:
+        if not (result.unmeasured or result.doubt):
+            continue
+        lossy = {
+            step.question(under.fault) for each in result.journeys for under in each.faults if under.lost
+        }
+        for question, why_spoiled in answers(step, result).items():
+            if why_spoiled and question in lossy and record.of(step, question).is_answered:
+                gap = NotTested(
+                    step.service, step.dependency, question, reason, "Assess again on a less busy host."
+                )
+                yield row_of(gap, UNKNOWN, blocks_pass=True)
 
 
 def _of_searches(plan: Plan, record: Record) -> Iterator[CoverageRow]:

@@ -124,7 +124,7 @@ def test_the_remaining_steps_need_a_role_for_each_of_their_services(shop) -> Non
     teams.set_role(bert := factories.user("bert", None), Role.OPERATOR, blue)
     client, address = client_of(bert), f"/api/v1/assessments/{assessment.pk}"
     shown = client.post(f"{assessment.get_absolute_url()}continue/", follow=True).text
-    assert "you don't have the role Operator" in shown
+    assert "you don&#x27;t have the role Operator" in shown
     assert "ledger" not in shown + client.get(address).text + client.get(f"{address}/plan").text
     assert Assessment.objects.get().state == "done"
 

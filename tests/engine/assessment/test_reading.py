@@ -198,6 +198,19 @@ def test_a_run_proves_nothing_if_it_ended_early_stalled_or_began_broken() -> Non
         assert ("worker", asks.NODE_KILLED) in [(gap.service, gap.question) for gap in found.not_tested]
 
 
+def test_a_clean_repeat_does_not_pass_after_a_stalled_run_has_lost_data() -> None:
+    plan = replace(shop_plan(), steps=(shop_plan().step("worker"),))
+    clean = tried(plan, "worker", {}, "2")
+
+    def after_stalled(first: Try):
+        return report(plan, [Try("worker", "1", replace(first.result, unmeasured=(Gap(3.0, 8.0),))), clean])
+
+    assert after_stalled(clean).verdict == "held"
+    doubtful = after_stalled(lost(plan))
+    assert doubtful.verdict == "unknown"
+    assert any("A run lost data" in gap.reason for gap in doubtful.not_tested)
+
+
 def test_a_fault_after_one_without_a_recovery_is_not_blamed() -> None:
     plan, both = shop_plan(), Taken(failing=BOTH, stuck=BOTH)
     part = plan.step("api -> cache#hanging,down")
