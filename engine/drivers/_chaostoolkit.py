@@ -40,7 +40,7 @@ _NAMES = {
     bool: "yes or no",
     int: "a whole number",
     float: "a number",
-    str: "a text",
+    str: "a string",
     list: "a list",
     dict: "a mapping",
 }

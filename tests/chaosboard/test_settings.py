@@ -75,7 +75,7 @@ def test_the_settings_of_a_deployment_are_documented_and_pass_djangos_checks(tmp
     ("name", "value", "sentence"),
     [
         ("DATABASE_URL", "", "DATABASE_URL is empty. Use postgres://"),
-        ("REDIS_URL", "nonsense", "REDIS_URL is not a valid address. Use an address such as redis://"),
+        ("REDIS_URL", "nonsense", "REDIS_URL is not a valid address. Use a value such as redis://"),
     ],
 )
 def test_every_process_names_a_wrong_setting(

@@ -14,6 +14,7 @@ from engine.assessment.plan_parts import HANGING, NotTested, Plan
 from engine.assessment.question_answers import answers
 from engine.assessment.reading import Reading
 from engine.assessment.result import CLEAR, LEFT_OUT, UNKNOWN, CoverageRow
+from engine.judge.journey_result import LOST
 
 
 def table(plan: Plan, record: Record, history: Sequence[Observation], reading: Reading) -> Table:
@@ -66,9 +67,8 @@ def _of_discarded_losses(record: Record, reading: Reading) -> Iterator[CoverageR
     for step, result in record.runs:
         if not (result.unmeasured or result.doubt):
             continue
-        lossy = {
-            step.question(under.fault) for each in result.journeys for under in each.faults if under.lost
-        }
+        marks = (mark for journey in result.journeys for effect in journey.effects for mark in effect.marks)
+        lossy = {step.question(mark.fault) for mark in marks if mark.kind == LOST and mark.fault}
         for question, why_spoiled in answers(step, result).items():
             if why_spoiled and question in lossy and record.of(step, question).is_answered:
                 gap = NotTested(

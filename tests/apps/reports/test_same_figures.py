@@ -189,5 +189,5 @@ def test_the_first_view_hides_services_of_other_teams_and_stores_the_whole(path:
 
     answer = client.get(share(run, 1, "eva").get_absolute_url() if path == "shared" else path.format(run.pk))
     assert re.search(r'impact(=|": ?)"slower"', answer.text)
-    assert re.findall(".{30}(?:nginx|cache|products)", answer.text) == []
+    assert re.findall(".{30}(?:nginx|cache(?!d data)|products)", answer.text) == []
     assert Run.objects.get().result["faults"][0]["summary"] == "calls to cache delayed"

@@ -66,7 +66,7 @@ def test_events_that_are_cancelled_or_take_no_time_freeze_nothing() -> None:
     [
         (b"<html>Sign in</html>", "valid iCalendar file"),
         (calendar("SUMMARY:Tick DTSTART:19700101T000000Z RRULE:FREQ=SECONDLY"), "“Tick” repeats more than"),
-        (calendar("DTSTART:20260320T100000Z RRULE:FREQ=NEVER"), "valid iCalendar file"),
+        (calendar("DTSTART:20260320T100000Z RRULE:FREQ=NEVER"), "valid iCalendar event"),
     ],
 )
 def test_what_can_not_be_worked_out_is_refused(text: bytes, problem: str) -> None:
