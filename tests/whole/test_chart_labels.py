@@ -6,7 +6,7 @@ import pytest
 from django.conf import settings
 from playwright.sync_api import Page, expect
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 NAME = "<b>x</b>&amp;"
 PAGE = '<div id="charts"></div><script src="/vendor/plotly/plotly-cartesian.min.js"></script>'

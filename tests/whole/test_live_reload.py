@@ -7,7 +7,7 @@ from playwright.sync_api import Page
 
 from engine import ROOT
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 WELCOME = """<main data-reload><div data-part="services" data-tag="old"></div>
 <form method="post" action="/slow"><input aria-label="address"><textarea aria-label="curl"></textarea>
 <input type="checkbox" aria-label="TLS"><select><option>a<option>b</select><button>Find service</button></form></main>"""

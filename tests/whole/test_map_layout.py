@@ -9,7 +9,7 @@ import pytest
 
 from engine import ROOT
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 ARRANGE = """async ([boxes, arrows, width]) => {
   const { arrange } = await import('/js/graph-layout.js')
   return [arrange(boxes, arrows, width, 26), boxes, arrows]

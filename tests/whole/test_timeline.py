@@ -8,7 +8,7 @@ from playwright.sync_api import Page
 
 from apps.reports._page import statuses
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.slow]
 
 INJECTED_AT = 2.0
 SECONDS = [  # good requests, all requests, their median latency, and the status

@@ -3,7 +3,6 @@
 import shutil
 from typing import Any
 
-from django.conf import settings
 from django.db import transaction
 
 from apps.accounts.visibility import editable, everything
@@ -11,7 +10,7 @@ from apps.assessments.models import Assessment
 from apps.audit.log import difference, record
 from apps.audit.models import Entry
 from apps.dashboard._demo import progress
-from apps.dashboard._demo.services import of_demo
+from apps.dashboard._demo.services import of_demo, state_directory
 from apps.experiments.models import Experiment, FaultService
 from apps.experiments.services import delete_experiment
 from apps.runs import bulk_actions
@@ -32,7 +31,7 @@ def check() -> None:
             "You are not an owner of all demo services, so the demo data can't be removed.",
             "Ask an administrator to remove them.",
         )
-    is_busy = any(not system.has_ended for system in progress.read(settings.CHAOSBOARD_STATE))
+    is_busy = any(not system.has_ended for system in progress.read(state_directory()))
     if is_busy or Target.Demo.ON in states.values():
         raise Refused(
             "The demo is still running, so its data can't be removed.",
@@ -78,7 +77,7 @@ def remove() -> None:
             _remove_environment()
             removed = {"services": len(services), "runs": runs}
             record(Entry.Action.DELETED, "demo", "demo data", difference(removed, {}))
-    shutil.rmtree(progress.folder(settings.CHAOSBOARD_STATE), ignore_errors=True)
+    shutil.rmtree(progress.folder(state_directory()), ignore_errors=True)
 
 
 def _remove_experiment(experiment: Experiment) -> None:

@@ -24,6 +24,10 @@ from engine.target import TargetDocument
 BY = "the demo"
 
 
+def state_directory() -> Path:
+    return Path(settings.CHAOSBOARD_STATE)  # type: ignore[misc]  # unknown to the stubs
+
+
 def of_demo() -> QuerySet[Target]:
     rows: QuerySet[Target] = Target.objects.filter(site__in=sites.here()).exclude(demo="")
     return rows
@@ -46,8 +50,8 @@ def turn_on(documents: Sequence[TargetDocument]) -> None:
 
 def turn_off() -> None:
     """Runs at each start, before the monitor and the scheduler. So it does not matter how the last demo ended."""
-    folder = progress.folder(settings.CHAOSBOARD_STATE)
-    progress.clear(settings.CHAOSBOARD_STATE)
+    folder = progress.folder(state_directory())
+    progress.clear(state_directory())
     services = [*of_demo(), *_unlabeled(folder)]
     if not services:
         return
@@ -69,7 +73,7 @@ def _switch(service: Target, demo: Target.Demo) -> None:
 
 def _unlabeled(folder: Path) -> list[Target]:
     """Recognizes the services of demos up to 0.4.0 by their files, also in a state directory that has moved."""
-    documents = progress.last_services(settings.CHAOSBOARD_STATE)
+    documents = progress.last_services(state_directory())
     listed = {_file_of(one.nodes, one.connection.ca) for one in map(EngineTarget.from_dict, documents)}
     oldest: dict[str, Target] = {}  # a later service with the same file is a user's copy
     candidates = Target.objects.filter(created_by="", site__in=sites.here()).order_by("pk")

@@ -1,6 +1,5 @@
 """The demo's banner on the Overview, and the page that removes its data."""
 
-from django.conf import settings
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import redirect, render
@@ -8,7 +7,7 @@ from django.views.decorators.http import require_http_methods
 
 from apps.accounts import visibility
 from apps.dashboard._demo import progress, removal
-from apps.dashboard._demo.services import BY, of_demo
+from apps.dashboard._demo.services import BY, of_demo, state_directory
 from apps.experiments._demo import needs_stopped_demo
 from apps.experiments.models import Experiment
 from apps.runs.models import Run
@@ -18,7 +17,7 @@ from engine.errors import Refused
 
 
 def banner(_: QueryDict) -> dict[str, object]:
-    sight, state = visibility.current(), settings.CHAOSBOARD_STATE
+    sight, state = visibility.current(), state_directory()
     if not (progress.folder(state).exists() and _is_outside_teams(sight.reached)):
         return {}
     systems, states = progress.read(state), set(of_demo().values_list("demo", flat=True))

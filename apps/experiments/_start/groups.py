@@ -21,7 +21,8 @@ def of(form: StartForm) -> list[Group]:
     rows = form.application.services
     names = {key: row.name for key, row in rows.items()}
     found = applications(names, {key: row.kind for key, row in rows.items()})
-    groups, alone = [], {}
+    groups = []
+    alone: dict[int, str] = {}
     for linked in _linked(form, found):
         labels = (
             linked[0].labels
