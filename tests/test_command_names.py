@@ -5,6 +5,8 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 from engine import ROOT
 
 OF_A_CHECKOUT = re.compile(r"python3? -m engine |python3? manage\.py|\bmake (up|demo)\b")
@@ -20,6 +22,7 @@ def texts(path: Path) -> Iterator[str]:
             yield node.value
 
 
+@pytest.mark.slow
 def test_no_message_or_page_names_a_command_that_only_a_checkout_has() -> None:
     modules = [path for folder in ("apps", "chaosboard", "engine") for path in (ROOT / folder).rglob("*.py")]
     found = {

@@ -208,6 +208,7 @@ def test_who_may_call_what(monkeypatch) -> None:
     assert len(calls) > 150
 
 
+@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("bare_refusals")
 def test_a_session_changes_nothing_for_another_site() -> None:

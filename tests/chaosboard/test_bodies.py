@@ -104,6 +104,7 @@ def test_a_large_history_is_stored_if_its_token_may(
     assert [history.size for history in History.objects.all()] == ([len(LARGE)] if status == 201 else [])
 
 
+@pytest.mark.slow
 @pytest.mark.django_db(transaction=True)
 @pytest.mark.parametrize("path", ["/consistency/add/", "/histories/add/", "/attachments/add/"])
 def test_each_form_for_files_takes_a_large_one(path: str, admin_client, settings, state, monkeypatch) -> None:

@@ -51,6 +51,7 @@ def test_the_state_is_in_the_users_data_directory(
     assert halted_in(tmp_path) == [f"{state}/chaosboard"]
 
 
+@pytest.mark.slow
 def test_the_engine_reads_the_settings_of_the_board_without_django(packages: Path, tmp_path: Path) -> None:
     settings = tmp_path / ".config/chaosboard/.env"
     settings.parent.mkdir(parents=True)

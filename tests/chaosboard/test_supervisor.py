@@ -59,6 +59,7 @@ def test_a_part_is_greeted_once_when_it_is_up(state: Path) -> None:
     assert "127.0.0.1:1" in stage.lines[0]
 
 
+@pytest.mark.slow
 def test_a_part_that_dies_is_started_again_and_a_line_says_so(state: Path) -> None:
     stage = Stage(state, SLEEPER)
     stage.start()

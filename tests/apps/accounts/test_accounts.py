@@ -22,6 +22,7 @@ def test_the_first_administrator_is_made_once_and_the_password_works(capsys, cli
     assert response.url == reverse("home")
 
 
+@pytest.mark.slow
 def test_a_wrong_password_is_answered_in_words(client, admin_user):
     response = client.post(reverse("login"), {"username": "admin", "password": "guess"})
     assert "Incorrect username or password" in response.content.decode()

@@ -51,6 +51,7 @@ def test_who_is_invited_chooses_a_password_and_is_signed_in(admin_client: Client
     assert {("eva", "changed", "user"), ("eva", "signed in", "user")} <= set(log)
 
 
+@pytest.mark.slow
 def test_a_link_expires(admin_client: Client, client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     link = link_in(admin_client.post("/people/", {"username": "eva", "role": "viewer"}))
     later = timezone.now().replace(tzinfo=None) + timedelta(days=4)

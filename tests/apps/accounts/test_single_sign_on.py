@@ -52,6 +52,7 @@ def sign_in_at_entra(client: Client, **claims: Any) -> Any:
     return sign_in(client, email_verified=None, preferred_username=None, id_token=token)
 
 
+@pytest.mark.slow
 def test_an_invited_user_is_found_by_the_verified_address(client: Client) -> None:
     eva = factories.user("eva.m", "operator", email="eva@example.org")
     assert "Sign in with single sign-on" in client.get("/login/").content.decode()
@@ -170,6 +171,7 @@ def test_a_required_second_factor_is_left_to_the_provider(client: Client, settin
     assert sign_in(client).redirect_chain[-1][0] == "/runs/"
 
 
+@pytest.mark.slow
 def test_a_provider_that_fails_is_named(client: Client, settings: Any) -> None:
     settings.OIDC_CLIENT_SECRET = "wrong"
     assert "Sign-in at the single sign-on provider failed" in sign_in(client).content.decode()

@@ -48,6 +48,7 @@ def test_an_administrator_makes_a_team_and_gives_roles_in_it(admin_client: Clien
     assert log[1:] == [("created", "Shop"), ("created", "eva in Shop"), ("deleted", "eva in Shop")]
 
 
+@pytest.mark.slow
 def test_a_role_can_differ_by_environment(admin_client: Client) -> None:
     eva = factories.user("eva", "operator")
     production = Environment.objects.create(name="production")

@@ -128,6 +128,7 @@ def test_who_is_no_administrator_needs_none_where_administrators_do(
     assert client.get("/").status_code == 200
 
 
+@pytest.mark.slow
 def test_an_administrator_resets_a_lost_factor(client: Client, admin_client: Client, eva: User) -> None:
     sign_in(client)
     add_app(client)

@@ -139,6 +139,7 @@ def test_the_time_left_falls_during_a_run_and_rises_when_that_is_overdue(shop) -
     assert services.time_left(assessment) > first
 
 
+@pytest.mark.slow
 def test_the_page_gives_a_time_that_follows_a_lowered_load(shop, admin_client) -> None:
     assessment = services.begin(shop, by="ada")
     usual = _page.estimate(assessment)

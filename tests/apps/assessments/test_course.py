@@ -106,6 +106,7 @@ def test_a_stop_ends_its_run_and_a_resume_keeps_what_was_answered(shop: Target) 
         services.resume(assessment, "eva")
 
 
+@pytest.mark.slow
 def test_a_run_that_lost_its_worker_is_repeated_but_one_that_a_person_aborted_stops_it(shop: Target) -> None:
     assessment = services.begin(shop, CACHE_DOWN, by="ada")
     end(current(assessment), Result(ending="aborted", ending_reason="worker stopped responding for 6 s"))
@@ -221,6 +222,7 @@ def test_no_fault_hits_a_service_that_has_taken_a_planned_name(shop: Target) -> 
     assert len(steps(assessment)) == 1
 
 
+@pytest.mark.slow
 def test_a_defect_ends_the_assessment_and_not_the_tick(shop: Target, monkeypatch: Any) -> None:
     assessment = services.begin(shop, CACHE_DOWN, by="ada")
     monkeypatch.setattr("engine.assessment.reporting.report", lambda plan, tries: 1 / 0)

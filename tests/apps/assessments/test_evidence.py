@@ -62,6 +62,7 @@ def test_the_page_of_an_assessment_explains_a_missing_location_once(
     assert [page.count(part) for part in ('class="sentence"', "<b>No location", "<b>Exit</b>")] == [2, 1, 1]
 
 
+@pytest.mark.slow
 def test_lists_show_the_location(admin_client: Client, row: Finding) -> None:
     explain(row, cause="")
     for address in ("/", "/findings/", f"/services/{row.target_id}/"):

@@ -37,6 +37,7 @@ def test_two_calls_without_a_timeout_are_one_defect_everywhere(admin_client, sho
     assert pages["/"].count("on 2 calls of shop") == 1
 
 
+@pytest.mark.slow
 def test_a_single_card_names_its_call_in_its_title(admin_client, shop) -> None:
     step = "all -> db#hanging"
     assessment = perform(services.begin(shop, Options(only=(step,)), by="ada"), {step: HANGS})
@@ -51,6 +52,7 @@ def test_a_chart_shows_the_whole_wait_although_another_call_was_held_meanwhile()
     assert pages_charts._window(finding, result)[2] == third.injected_at
 
 
+@pytest.mark.slow
 def test_restarts_are_preselected_outside_production(admin_client, shop) -> None:
     def is_checked():
         return (

@@ -42,6 +42,7 @@ def verify(client, result):
     return runs, outcome["state"], outcome["text"]
 
 
+@pytest.mark.slow
 def test_a_scheduled_pass_leaves_it_open_and_starts_nothing(kill, lost_one, sound):
     run = ran(kill, sound, trigger="schedule 1")
     _findings.store(run.pk)
@@ -51,11 +52,13 @@ def test_a_scheduled_pass_leaves_it_open_and_starts_nothing(kill, lost_one, soun
     assert finding().sources.get().trials == []
 
 
+@pytest.mark.slow
 def test_five_passes_close_what_failed_twice_in_a_row(kill, lost_one, sound):
     ran(kill, lost_one)
     assert [ran(kill, sound) and finding().state for _ in range(5)] == [*["open"] * 4, "closed"]
 
 
+@pytest.mark.slow
 def test_verify_fix_goes_on_until_it_can_tell(admin_client, lost_one, sound):
     assert verify(admin_client, lost_one)[:2] == (1, "found")
     assert verify(admin_client, replace(sound, ending="aborted"))[:2] == (1, "unverified")
@@ -64,12 +67,14 @@ def test_verify_fix_goes_on_until_it_can_tell(admin_client, lost_one, sound):
     assert (runs, state, text.endswith("writes in progress 5 times.")) == (5, "fixed", True)
 
 
+@pytest.mark.slow
 def test_verify_fix_gives_up_after_three_runs_without_the_situation(admin_client, lost_one, sound):
     runs, state, text = verify(admin_client, sound)
     assert (runs, state, finding().state) == (3, "unverified", "open")
     assert text.startswith("Not seen in 3 runs.")
 
 
+@pytest.mark.slow
 def test_an_approval_covers_one_run(admin_client, lost_one, sound):
     Environment.objects.update(confirmation="approval")
     assert verify(admin_client, sound)[:2] == (0, "waiting")

@@ -128,6 +128,7 @@ def test_a_broken_application_asks_for_its_restart(admin_client, entry) -> None:
     assert Assessment.objects.get().restart
 
 
+@pytest.mark.slow
 def test_another_user_approves_the_plan_on_its_page(admin_client, client, entry) -> None:
     Environment.objects.update(confirmation="approval")
     page = admin_client.post(f"/services/{entry.pk}/assess/").url
@@ -205,6 +206,7 @@ def test_run_again_is_not_fixed_by_closing_another_finding(admin_client, finding
     assert "<h1>Found again: Hard dependency</h1>" in text(admin_client, check.get_absolute_url())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("order", "peak", "title"),
     [

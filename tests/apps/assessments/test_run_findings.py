@@ -104,6 +104,7 @@ def test_failures_share_one_row_that_a_pass_closes(kill, row, lost, sound) -> No
     assert (finding().pk, finding().state, history()) == (row.pk, "open", ["new", "fixed", "back"])
 
 
+@pytest.mark.slow
 def test_a_pass_of_the_unchanged_experiment_leaves_nothing_open(kill, row, sound) -> None:
     unmeasured = {**row.data, "kind": "leak", "key": "leak:cache", "step": "cache#errors"}
     Finding.objects.update(key="leak:cache", data=unmeasured)
@@ -196,6 +197,7 @@ def test_a_new_analysis_counts_at_the_time_of_its_run(kill, row, lost, sound) ->
     assert analyzed(first, sound) == ("Withdrawn", first)
 
 
+@pytest.mark.slow
 def test_a_run_that_ends_late_does_not_overrule_a_newer_one(kill, row, lost, sound) -> None:
     def late(result: Result) -> str:
         run = transitions.claim(factories.run(kill).pk)

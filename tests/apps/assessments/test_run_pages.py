@@ -32,6 +32,7 @@ def storm(shop: Target) -> Finding:
     return Finding.objects.get()
 
 
+@pytest.mark.slow
 def test_each_page_of_the_run_leads_with_its_finding(storm: Finding, admin_client: Client) -> None:
     headline, address = f"Retry storm: {storm.shown.text.removesuffix('.')}", f"/runs/{storm.run_id}/"
     for page in (address, f"{address}report/", f"{address}report/html"):

@@ -101,6 +101,7 @@ def test_secrets_are_compared_but_never_shown() -> None:
     assert changes["url"] == ["redis://••••@db"] * 2
 
 
+@pytest.mark.slow
 def test_routes_links_and_retention_are_recorded_without_their_secrets(admin_client: Client) -> None:
     route = {"name": "team", "url": "json://127.0.0.1:1/hunter2", "severity": 2, "timezone": "UTC"}
     assert admin_client.post(reverse("notifications:add"), route).status_code == 302

@@ -85,6 +85,7 @@ def test_a_demo_service_with_other_servers_becomes_the_users(demo):
     assert not services.of_demo()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("parts", [{}, *NEEDS_DEMO])
 def test_what_needs_the_demo_does_not_run_and_sends_no_notification(demo, parts):
     experiment = factories.experiment(None if parts else demo, **parts)
@@ -98,6 +99,7 @@ def test_what_needs_the_demo_does_not_run_and_sends_no_notification(demo, parts)
         request_run(experiment)
 
 
+@pytest.mark.slow
 def test_the_button_removes_the_demos_data_and_nothing_else(demo, admin_client):
     own = factories.target("etcd demo 2")
     own.depends_on.add(demo)
@@ -130,6 +132,7 @@ def test_a_destination_for_the_demo_environment_keeps_that_limit(demo, admin_cli
     assert names(route.environments) == ["demo"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["still running", "not an owner", "not verified"])
 def test_a_refused_removal_removes_nothing(demo, client, cause):
     run = factories.run(factories.experiment(demo), state="done")

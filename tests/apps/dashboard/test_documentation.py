@@ -45,6 +45,7 @@ def test_every_page_is_served_with_its_pictures(client: Client) -> None:
     assert "--dry-run" in client.get("/docs/commands/").content.decode()
 
 
+@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("built")
 def test_the_navigation_has_six_parts_and_opens_that_of_the_page(client: Client) -> None:

@@ -95,6 +95,7 @@ RESULT = {
 }
 
 
+@pytest.mark.slow
 def test_a_service_has_a_score_with_its_parts_on_its_page(admin_client):
     now = timezone.now()
     run = factories.run(state="done", verdict="held", result=RESULT, finished_at=now)

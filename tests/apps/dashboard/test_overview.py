@@ -135,6 +135,7 @@ def test_nothing_is_called_good_without_a_test(admin_client, shop):
     assert Overview().comparison == "Compared 1 experiment with earlier runs, and found none worse."
 
 
+@pytest.mark.slow
 def test_the_figures_follow_the_period(shop):
     experiment, now = factories.experiment(shop), timezone.now()
     ran(experiment, 3, started_at=now - 10 * DAY)
@@ -205,6 +206,7 @@ def test_a_browser_can_convert_each_time(admin_client, shop):
     assert not re.search(r"\d\d:\d\d", re.sub("<time .*?</time>", "", page))
 
 
+@pytest.mark.slow
 def test_bad_parameters_fall_back_on_the_page_and_are_refused_by_the_api(admin_client, shop):
     assert "the week before" in words(admin_client, "/?period=-1&page=x&q=%25")
     assert "the day before" in words(admin_client, "/?period=1")

@@ -96,6 +96,7 @@ def test_without_a_recording_only_the_address_is_got(application: Application) -
     assert set(application.asked) == {"GET /shop"}
 
 
+@pytest.mark.slow
 def test_what_changes_data_in_a_postman_collection_is_not_selected(application: Application) -> None:
     items = [{"request": {"method": method, "url": "{{base}}/orders"}} for method in ("GET", "DELETE")]
     schema = "https://schema.getpostman.com/json/collection/v2.1.0/collection.json"
@@ -123,6 +124,7 @@ def test_other_teams_and_roles_are_refused(application: Application) -> None:
     assert Target.objects.count() == 1
 
 
+@pytest.mark.slow
 def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(application: Application) -> None:
     client = member("blue")
     page = find(client, application.address).url
@@ -132,6 +134,7 @@ def test_a_job_that_no_worker_takes_says_so_and_is_not_played_later(application:
     assert not Journey.objects.exists()
 
 
+@pytest.mark.slow
 def test_a_recording_that_is_never_played_is_deleted_after_a_day(application: Application) -> None:
     find(member("blue"), application.address, f"curl {application.address}/orders -d a=1")
     tasks.sweep()
@@ -146,6 +149,7 @@ def test_an_address_without_an_answer_adds_nothing() -> None:
     assert not Target.objects.exists()
 
 
+@pytest.mark.slow
 def test_requests_that_are_added_later_replace_the_first_journey(application: Application) -> None:
     client, application.pages = member("blue"), {"/shop": {}, "/offers": {}}
     page = find(client, f"{application.address}/shop").url

@@ -24,6 +24,7 @@ def keep(client: Client, address: str, **changes: object) -> dict[str, object]:
     return fields
 
 
+@pytest.mark.slow
 def test_a_draft_returns_with_its_mistakes_until_it_is_discarded(ada: Client) -> None:
     keep(ada, ADD, name="half done", baseline="soon")
     page = ada.get(ADD).text
@@ -41,6 +42,7 @@ def test_saving_drops_the_draft_although_a_change_arrives_late(ada: Client) -> N
     assert 'id="draft"' not in ada.get(ADD).text
 
 
+@pytest.mark.slow
 def test_a_draft_is_for_one_user_and_experiment(ada: Client, dies: Experiment, admin_user: Any) -> None:
     keep(ada, ADD, name="half done")
     assert "half done" not in ada.get(f"/experiments/{dies.pk}/edit/").text

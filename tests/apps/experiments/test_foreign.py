@@ -95,6 +95,7 @@ def test_the_api_takes_both_ways(ada: Client, paused: str) -> None:
     assert [activity["name"] for activity in exported["method"]] == ["Pause one of n0, n1, n2"]
 
 
+@pytest.mark.slow
 @pytest.mark.django_db
 def test_a_command_registers_the_services_of_the_file(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]

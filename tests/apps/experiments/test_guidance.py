@@ -67,6 +67,7 @@ def test_faults_that_need_root_are_offered_only_to_root(ada: Client) -> None:
     assert need_root & {*disabled} == (need_root if os.geteuid() else set())
 
 
+@pytest.mark.slow
 def test_a_fault_for_outgoing_calls_begins_with_a_dependency(ada: Client) -> None:
     web = make_target("web", kind="http", control="process", control_params={"match": f"no {os.getpid()}"})
     web.depends_on.add(make_target("cache"))

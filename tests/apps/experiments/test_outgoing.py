@@ -40,6 +40,7 @@ def lost(api: Target) -> Experiment:
     return save_experiment(kill_document(target="api", steady_state=[{"probe": "http"}], **WHOLE), by="ada")
 
 
+@pytest.mark.slow
 def test_a_link_opens_the_editor_with_a_fault_on_these_calls(ada: Client, api: Target) -> None:
     page = ada.get(editor_url(api, "db")).text
     assert '<datalist id="destinations"><option value="db">' in page

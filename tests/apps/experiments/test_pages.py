@@ -139,6 +139,7 @@ def test_bad_input_is_answered_at_its_field(ada: Client, field: str, value: str,
     assert not Experiment.objects.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("orders")
 def test_more_faults_can_be_added_and_removed(ada: Client) -> None:
     fields = fields_of(ada.post(DRAW, {**drawn(ada), "do": "add"}).content.decode())
@@ -335,6 +336,7 @@ def shop(orders: Target) -> Target:
     return shop
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("shop")
 def test_the_services_that_depend_on_the_target_are_watched_and_named(ada: Client) -> None:
     address = f"{ADD}?target=orders"

@@ -35,6 +35,7 @@ def confirm(client, question):
     return client.post(question.request["PATH_INFO"], fields, follow=True)
 
 
+@pytest.mark.slow
 def test_a_service_is_all_that_a_start_needs_and_the_same_choices_share_an_experiment(ada, orders):
     for duration in ("10 s", "10s", "20s", "20s"):
         ada.post(START, {"target": orders.pk, "duration": duration}, follow=True)

@@ -132,6 +132,7 @@ def test_nothing_is_lost_between_the_form_and_yaml(admin_client: Client, shop: T
     assert services.documents(Journey.objects.all()) == before
 
 
+@pytest.mark.slow
 def test_requests_are_added_moved_and_removed(admin_client: Client, shop: Target) -> None:
     row = services.save({"name": "browse", "steps": [{"get": "/a"}, {"get": "/b"}]}, shop, "ada")
     page = editor(admin_client, row).press("add").press("up 2", {"request-2-address": "/c"})
@@ -162,6 +163,7 @@ def test_a_mistake_is_named_and_keeps_the_input(
     assert error in refused.text.partition('class="errors')[2]
 
 
+@pytest.mark.slow
 def test_a_recorded_change_is_sent_only_if_selected(admin_client: Client, shop: Target) -> None:
     entries = [
         entry("GET /cart"),

@@ -52,6 +52,7 @@ def test_what_a_fault_reaches_belongs_to_its_run(stack: Stack, service, fault, f
     assert _story.period(timezone.now() - timedelta(days=1), timezone.now()) == (1.0, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("service", ["wiki", "cache"])
 def test_a_service_beyond_the_fault_alerts(stack: Stack, service):
     stack.inject("nginx", {"hang": {"to": "shop"}})
@@ -82,6 +83,7 @@ def test_a_fault_does_not_escalate_an_earlier_incident(stack: Stack):
     assert (alerts(), lost_uptime()) == (["shop is degraded"], set())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restarts", [False, True])
 def test_an_outage_from_before_the_fault_stays_real(stack: Stack, restarts):
     stack.check(3 if restarts else 1, nginx1="errors")
@@ -99,6 +101,7 @@ def test_a_run_explains_nothing_before_its_first_injection(stack: Stack):
     assert alerts() == ["cache is down"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rollback", ["clean", "unverified"])
 def test_an_outage_that_outlasts_its_run_alerts(stack: Stack, rollback):
     run = stack.inject("cache", {"kill": {}})

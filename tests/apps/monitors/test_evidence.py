@@ -62,6 +62,7 @@ def end(stack: Stack, process: subprocess.Popen, how: signal.Signals) -> Inciden
     return Incident.objects.get(ended_at=None)
 
 
+@pytest.mark.slow
 def test_an_incident_has_the_exit_and_the_last_lines_without_secrets(stack, process, admin_client):
     watch(stack)
     incident = end(stack, process, signal.SIGUSR1)
@@ -109,6 +110,7 @@ def test_an_exit_that_was_not_seen_is_not_guessed(stack, process):
     assert "was not running" in incident.logs["shop2"][0]["missing"]
 
 
+@pytest.mark.slow
 def test_an_exit_long_after_the_first_failed_check_is_added(stack, process):
     watch(stack)
     stack.check(shop2="timeout")
@@ -140,6 +142,7 @@ def test_a_run_explains_a_crash_of_a_dependent_but_not_a_kill(stack, process, ho
     assert (incident.hurt, incident.run) == (is_of_run, run if is_of_run else None)
 
 
+@pytest.mark.slow
 def test_a_second_service_of_the_killed_process_belongs_to_the_run(stack, process):
     register(process, "wiki1")
     watch(stack)

@@ -196,6 +196,7 @@ def test_runs_rollbacks_and_schedules_are_told_of(admin_client: Client) -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", ["pagerduty://integration@key", "opsgenie://key"])
 def test_a_pager_is_told_the_end_of_an_incident_after_its_beginning(
     admin_client: Client, hook: Hook, monkeypatch: pytest.MonkeyPatch, url: str

@@ -39,6 +39,7 @@ def next_step(page: str) -> str:
     return part(page, 'id="next-step"', "section")
 
 
+@pytest.mark.slow
 def test_page_export_and_terminal_give_the_same_fix_and_no_other(
     admin_client: Client, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -40,6 +40,7 @@ def measured(share: float, recover: float) -> dict:
     )
 
 
+@pytest.mark.slow
 def test_two_runs_are_held_against_each_other_with_what_can_be_told(browser) -> None:
     experiment = factories.experiment()
     first = finished(experiment, measured(0.99, 2.0), [interval(1, 0.0), interval(2, 2.0)])
@@ -61,6 +62,7 @@ def test_a_comparison_needs_two_runs_that_are_over(browser) -> None:
         assert "Select two completed runs" in response.content.decode()
 
 
+@pytest.mark.slow
 def test_the_trend_of_an_experiment_and_of_a_service(browser) -> None:
     experiment = factories.experiment()
     assert "No completed runs yet" in browser.get(f"/experiments/{experiment.pk}/trend/").content.decode()

@@ -56,6 +56,7 @@ def test_a_run_of_an_earlier_release_has_its_exits_and_claims_nothing_of_logs(ad
     assert "n1 ended orders · no restart seen No logs were recorded for this run." in shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["clean", "unverified", "stuck"])
 def test_a_rollback_is_told_once_and_folded_only_if_verified(admin_client: Client, state: str) -> None:
     faults = [FAULT | {"state": state, "text": "pid 7 was read"}]
@@ -68,6 +69,7 @@ def test_a_rollback_is_told_once_and_folded_only_if_verified(admin_client: Clien
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["clean", "stuck"])
 def test_a_broken_service_points_to_active_faults_only_if_there_is_one(
     admin_client: Client, state: str

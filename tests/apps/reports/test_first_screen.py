@@ -63,6 +63,7 @@ def part(page: str, attribute: str, tag: str = "div") -> str:
     return words(page.partition(attribute)[2].partition(">")[2].partition(f"</{tag}>")[0])
 
 
+@pytest.mark.slow
 def test_each_form_of_a_report_begins_with_the_same_figures_and_cause(admin_client: Client) -> None:
     experiment = factories.experiment()
     stored(replace(FAILED, users=Users("entry", ("nginx",), Recovery(availability=1.0))), experiment)

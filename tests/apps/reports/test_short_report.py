@@ -33,6 +33,7 @@ def pages_of(pdf):
     return [" ".join(page.split()) for page in text.split("\f")[:-1]]
 
 
+@pytest.mark.slow
 def test_the_card_does_not_repeat_a_loss_and_each_figure_has_one_line(admin_client):
     run = cluster_runs.store(recorded_runs.folders(recorded_runs.WITNESS)["voting-kill-redis/run"])
     top = admin_client.get(run.get_absolute_url()).text.partition("<h1")[2].partition('id="timeline"')[0]
@@ -41,6 +42,7 @@ def test_the_card_does_not_repeat_a_loss_and_each_figure_has_one_line(admin_clie
     assert "Open finding" in top
 
 
+@pytest.mark.slow
 def test_a_cluster_names_its_loss_before_its_two_leaders():
     lost, two_leaders = reasons(contents.report(clusters.stored("lost")))[:2]
     assert "acknowledged writes lost" in lost

@@ -11,6 +11,7 @@ from tests.support.records import ordinary_runs
 from tests.support.rows import factories
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "broken",
     [

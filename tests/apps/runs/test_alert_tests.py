@@ -65,6 +65,7 @@ def test_a_truncated_group_matters_if_it_may_hold_the_alert(admin_client, group,
     assert interventions.take(run)[0].is_truncated is matters
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "labels", [STOCK | {"deployment": "shop"}, {"job": "shop"}, {"instance": "10.0.0.1:80"}, {"team": "red"}]
 )

@@ -66,6 +66,7 @@ def test_a_tolerance_is_a_share() -> None:
             share_of(text)
 
 
+@pytest.mark.slow
 @pytest.mark.django_db(transaction=True)
 def test_the_command_ends_with_1_where_the_run_is_worse_and_says_how(worker, capsys) -> None:  # noqa: F811
     experiment = factories.experiment()

@@ -34,6 +34,7 @@ def test_compare_lists_the_settings_that_both_runs_have_read(runs, admin_client)
     ]
 
 
+@pytest.mark.slow
 def test_the_settings_of_another_team_are_hidden(runs, as_blue):
     pages = read(as_blue, f"/runs/compare/?runs={runs[0].pk},{runs[1].pk}", runs[1].get_absolute_url(), "/")
     for shown in (pages, by_api(as_blue, runs[1]), by_link(runs[1])):

@@ -88,6 +88,7 @@ def slowed(by):
     return {**found, "users": {**found["users"], "usual_p50": 0.1, "slowdown": by}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "text"),
     [

@@ -44,6 +44,7 @@ def status(*args: str, **options: Any) -> int:
     return 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("verdict", "expected"), [("held", 0), ("violated", 1), ("unknown", 2)])
 def test_the_exit_status_is_the_verdict(worker, verdict: str, expected: int, capsys) -> None:
     worker["verdict"] = verdict

@@ -343,6 +343,7 @@ def test_a_run_that_beats_is_left_alone() -> None:
     assert services.reap() == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("beats", [True, False])
 @pytest.mark.parametrize("hours", [3, -3])
 def test_a_clock_that_is_set_ends_only_a_run_that_is_silent(

@@ -40,6 +40,7 @@ def by_api(client: Client, run) -> str:
     return read(client, *(f"/api/v1/runs/{run.pk}{part}" for part in ("", "/result", "/events")))
 
 
+@pytest.mark.slow
 def test_unlisted_fields_are_withheld_at_any_depth(scene: Scene, as_blue: Client, admin_client: Client):
     check = {"name": "set", "verdict": "held", "headline": "", "findings": [{"kind": "lost", **NEW}]}
     run = scene.run(result={"recovery": NEW, "checks": [check], **NEW})
@@ -100,6 +101,7 @@ def test_a_stored_alert_of_another_team_is_hidden(scene: Scene, as_blue: Client,
     assert "Crimson" not in read(as_blue, "/api/v1/findings")
 
 
+@pytest.mark.slow
 def test_a_link_names_only_alerts_about_the_run_and_no_labels_or_receivers(scene: Scene):
     shown = by_link(alerted(scene, {"alertname": "Crimson", "instance": "payroll"}))
     shown += read(Client(), sharing.share(scene.user, 7, 7).get_absolute_url())

@@ -163,6 +163,7 @@ def test_each_team_sees_the_fault_without_the_names_of_the_other(both: Experimen
     assert bob.post(f"/api/v1/hurt/{record.id}/heal").json()["state"] == "clean"
 
 
+@pytest.mark.slow
 def test_the_editor_keeps_both_keys_and_offers_the_nodes_of_the_service(
     both: Experiment, admin_client: Client
 ) -> None:

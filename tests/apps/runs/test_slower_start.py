@@ -62,6 +62,7 @@ def test_one_slower_run_is_too_few_and_the_second_is_worse_everywhere(experiment
     assert compared(second, third) == "No significant change"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("usual", [0.5, 3, 14, 30])
 def test_a_start_that_is_10_s_slower_is_worse_by_its_second_run(experiment, usual):
     for took in (usual, usual + 10.4, usual + 9.8):

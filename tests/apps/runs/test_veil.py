@@ -192,6 +192,7 @@ def test_a_reader_who_saves_a_run_stores_the_real_names(scene: Scene) -> None:
     assert (run.headline, run.result) == ("shop: down", {"headline": "shop: down"})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("asked", "found"), [("shop", False), ("sho", False), ("down", True), ("hidden-s", True)]
 )

@@ -55,6 +55,7 @@ def test_a_repeated_event_keeps_its_local_time_when_clocks_change() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_events_that_are_cancelled_or_take_no_time_freeze_nothing() -> None:
     times = "DTSTART:20260320T100000Z DTEND:20260320T110000Z"
     assert listed(calendar(f"{times} STATUS:CANCELLED", "DTSTART:20260320T100000Z")) == []

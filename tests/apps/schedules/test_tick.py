@@ -181,6 +181,7 @@ def test_bad_input_is_named_and_nothing_is_stored(dies: Experiment, data: dict, 
     assert not Schedule.objects.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.django_db(transaction=True)
 def test_two_schedulers_start_each_slot_once() -> None:
     hourly = schedule(make_experiment())

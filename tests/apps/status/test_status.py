@@ -48,6 +48,7 @@ def add(client: Client, *targets: Target, **more: str) -> StatusPage:
     return StatusPage.objects.latest("pk")
 
 
+@pytest.mark.slow
 def test_visitors_see_states_incidents_and_experiments_but_no_internals(
     admin_client: Client, client: Client
 ) -> None:

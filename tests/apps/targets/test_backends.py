@@ -133,6 +133,7 @@ def test_a_context_and_an_address_that_disagree_are_not_stored(engines):
         services.save_target({"name": "worker", "kind": "worker", "selector": {"docker": params}})
 
 
+@pytest.mark.slow
 def test_all_plans_name_the_engine(admin_client, engines):
     target, experiment = services.save_target(LISTED), new_experiment()
     engines.use("live")

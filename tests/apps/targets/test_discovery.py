@@ -113,6 +113,7 @@ def test_arrows_outlast_the_whole_form_its_errors_and_a_new_name(admin_client, a
     assert [target.connection for target in Target.objects.all()] == [{}] * 4
 
 
+@pytest.mark.slow
 def test_the_user_is_asked_with_the_password(admin_client) -> None:
     url = reverse("targets:add_discovered")
     db = document("db", "127.0.0.1:1", kind="postgres", connection={"user": "shop", "database": "shop"})

@@ -60,6 +60,7 @@ def test_merged_rows_become_the_nodes_of_one_service(send: Send) -> None:
     assert (nodes("cache"), arrows()) == (["cache1", "cache2"], {("web", "cache")})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "message"),
     [

@@ -33,6 +33,7 @@ def document(node: str, entry: str, **more: object) -> dict[str, object]:
     }
 
 
+@pytest.mark.slow
 def test_the_form_stores_shows_and_removes_it(admin_client: Client, answering: str, silent: str) -> None:
     form = {"name": "db", "kind": "tcp", "nodes-TOTAL_FORMS": 1, "nodes-INITIAL_FORMS": 0}
     form |= {"nodes-0-address": answering, "connection-timeout": "1m"}

@@ -46,6 +46,7 @@ def test_no_workload_is_offered_without_data_requests(add):
     assert not workloads(service)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", [DATA, {}])
 def test_a_template_about_the_leader_writes_only_with_data_requests(add, data):
     add(LEADER | data)

@@ -21,6 +21,7 @@ def test_only_a_new_file_needs_the_right_to_use_the_host(answering: str) -> None
     assert save_target({**web, "logs": False}, instance=target, by=anna).to_engine().logs is False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "logs"),
     [

@@ -149,6 +149,7 @@ def test_an_address_that_does_not_answer_is_stored_when_told_to(silent):
     assert services.save_target(service({"address": silent}), force=True).pk
 
 
+@pytest.mark.slow
 def test_a_pid_that_is_gone_is_refused_even_by_force(silent, gone):
     data = service({"address": silent, "driver": {"process": {"pid": gone}}})
     assert f"no process with pid {gone}" in refusal(data, force=True)["nodes.0.driver"]

@@ -47,6 +47,7 @@ def test_an_optional_dependency_that_became_hard_fails_and_is_fixed_again() -> N
     assert (better.verdict.exit_status, [f.key for f in better.fixed]) == (0, ["hard-dependency:api:cache"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "now", "key"),
     [

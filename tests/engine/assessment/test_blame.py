@@ -54,6 +54,7 @@ def stopped(made, fault="f0", at=9.3):
     return marked(made, "lost", {at: fault, at + 0.2: fault}, last_found_at=at - 6.4, missing_since=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "expected"),
     [

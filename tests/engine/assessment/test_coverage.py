@@ -73,6 +73,7 @@ def test_a_kind_that_was_not_selected_is_not_said_to_be_impossible():
     assert reasons["single-point"] == reasons["unclean-shutdown"] == "Not covered by the selected faults"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [Options(quick=True), Options(only=("hanging",))])
 def test_a_continued_plan_is_the_full_one(options):
     full, continued = planned(), _continuation.extended(Plan.from_dict(planned(options).to_dict()))

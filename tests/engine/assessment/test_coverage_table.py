@@ -113,6 +113,7 @@ def test_changed_asks_what_the_baseline_has_no_result_for(tries, has_table):
     assert steps["api -> cache"].asked == ("hanging",)
 
 
+@pytest.mark.slow
 def test_a_kind_is_only_partly_tested_while_changed_skips_faults_that_could_show_it():
     whole = shop_plan()
     steps, skipped = changes.chosen(whole.steps, (), known_from(report(*assessed({}))))

@@ -4,6 +4,7 @@ import json
 from dataclasses import replace
 from xml.etree import ElementTree as xml
 
+import pytest
 from markdown_it import MarkdownIt
 
 from engine.assessment import baseline, formats
@@ -58,6 +59,7 @@ def test_markdown_that_is_too_long_for_a_comment_keeps_its_findings() -> None:
     assert source.endswith("|\n\nThe rest is in the JSON report.\n")
 
 
+@pytest.mark.slow
 def test_the_terminal_gets_no_control_characters_and_the_verdict_last() -> None:
     lines = formats.text(example_report()).splitlines()
     assert (

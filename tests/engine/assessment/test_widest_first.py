@@ -124,6 +124,7 @@ def test_one_habit_is_one_finding_with_a_key_for_each_call():
     ]
 
 
+@pytest.mark.slow
 def test_outages_of_http_services_wait_for_a_health_check_only_until_one_has_missed_it():
     def waits(tries, name):
         plan = planned()

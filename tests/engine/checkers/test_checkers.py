@@ -29,6 +29,7 @@ def possible(name: str, history: History) -> bool:
     return brute_force_order(spec, steps(spec, history.ops)) is not None
 
 
+@pytest.mark.slow
 @settings(max_examples=80, deadline=None)
 @given(pick=tiny.picks())
 def test_a_queue_is_judged_as_by_brute_force(pick: tiny.Pick) -> None:
@@ -38,6 +39,7 @@ def test_a_queue_is_judged_as_by_brute_force(pick: tiny.Pick) -> None:
         assert judgement.verdict is (Verdict.HELD if possible("queue", history) else Verdict.VIOLATED)
 
 
+@pytest.mark.slow
 def test_a_queue_is_judged_as_by_brute_force_on_many_from_seeds() -> None:
     for seed in range(250):
         for history in (
@@ -49,6 +51,7 @@ def test_a_queue_is_judged_as_by_brute_force_on_many_from_seeds() -> None:
                 assert Queue().check(history).verdict is expected, seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "perform"),
     [("counter", tiny.legal_counter), ("set", tiny.legal_set)],

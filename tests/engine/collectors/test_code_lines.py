@@ -41,6 +41,7 @@ def test_a_traceback_gets_its_masked_lines_also_after_the_exit(start: Start, log
     assert row["code"] == [{"line": number, "text": text} for number, text in enumerate(texts, 1)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["notes.txt", "link.py", "pipe.py", "edited.py", "key.py", "short.py", "state/a.py"]
 )

@@ -210,6 +210,7 @@ def test_each_traceback_in_a_shared_file_belongs_to_the_service_of_its_language(
     assert texts["proxy"].startswith("Error: of the proxy\n")
 
 
+@pytest.mark.slow
 def test_a_traceback_records_the_framework_that_the_command_starts(log: Path) -> None:
     launcher = log.with_name("rq")
     launcher.write_text("import sys\nprint(flush=True)\nsys.stdin.read()\nfrom rq.cli import main\n")
@@ -244,6 +245,7 @@ def test_encodings_colors_and_long_lines(log: Path, encoding: str) -> None:
     assert (len(long), short) == (MAX_LINE, "Zürich: 5 €")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["patterns", "time", "busy host", "room"])
 def test_an_error_survives_a_flood(log: Path, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     with collecting(service(logs=str(log))) as collected:

@@ -210,6 +210,7 @@ def test_what_is_not_allowed_any_more_is_not_rolled_back_and_says_so(
     assert undo.heal(state, record.id).state == "clean"
 
 
+@pytest.mark.slow
 def test_a_function_that_ends_its_process_is_told(file: Path) -> None:
     with pytest.raises(Exception, match=r"end_the_process exited without a result \(7\)"):
         _chaostoolkit.run({"function": "chaosfile.actions.end_the_process", "arguments": {}}, {}, 20)

@@ -88,6 +88,7 @@ def test_an_unusable_current_context_does_not_lead_to_the_local_engine(engines, 
     assert engines.live.actions == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_removed", [False, True])
 @pytest.mark.parametrize(("pair", "find"), [("engines", found_container), ("clusters", found_pod)])
 def test_a_changed_context_is_refused(request, state, tmp_path, pair, find, is_removed):
@@ -210,6 +211,7 @@ def test_a_service_from_inside_a_cluster_is_refused_in_any_other(clusters, monke
     assert "update the service" in _backends.why_changed(service)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["{", "[1]", "contexts: 3", "", "contexts: [{name: dev}]"])
 def test_a_damaged_kubeconfig_file_is_refused(clusters, state, text):
     service = found_pod()

@@ -141,6 +141,7 @@ def test_a_closed_port_refuses_as_usual(api: Caller) -> None:
     assert api.call(f"127.0.0.1:{ports.choose(1)[0]}")["error"] == "ConnectionRefusedError"
 
 
+@pytest.mark.slow
 def test_a_connection_is_established_only_when_its_destination_accepts_it() -> None:
     """A listener whose queue is full does not answer, like a host that is far away."""
     program = """
@@ -164,6 +165,7 @@ for _ in range(2):
         assert line(process) == "failed"
 
 
+@pytest.mark.slow
 def test_what_a_relay_cannot_do_is_refused(api: Caller) -> None:
     with pytest.raises(Refused, match="UDP links"):
         build(REGISTRY.get("duplicate"), {"to": "127.0.0.1:1"}).capture(Outgoing(), api.node)

@@ -48,6 +48,7 @@ def test_a_weakness_of_two_faults_is_found_and_reduced_to_the_two(seed: str) -> 
     assert [one.schedule for one in tries] == [one.schedule for one in {str(t): t for t in tries}.values()]
 
 
+@pytest.mark.slow
 def test_schedules_stay_within_the_time_of_the_faults_and_keep_a_rhythm_whole() -> None:
     for one in searched("1", lambda schedule: False, 100):
         assert one.schedule[0].at == 0

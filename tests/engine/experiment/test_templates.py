@@ -204,6 +204,7 @@ def fit(name: str, target: Target, dependents: list[Target] | None = None) -> Ex
     return template.fitted(target, dependents=dependents)
 
 
+@pytest.mark.slow
 def test_the_disk_to_fill_is_the_one_that_a_node_writes_to(tmp_path: Path) -> None:
     script = "import sys; file = open(sys.argv[1], 'w'); print(flush=True); sys.stdin.read()"
     written = tmp_path / "data" / "table"

@@ -55,6 +55,7 @@ def test_a_silent_service_has_the_defaults_of_its_kind(kind: str) -> None:
     assert bool(found.seconds) == (kind != "http")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "options", "seconds"),
     [("etcd", ["--election-timeout", "5000"], 21), ("zookeeper", ["zoo.cfg"], 35), ("tcp", [], None)],

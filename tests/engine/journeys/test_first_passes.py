@@ -195,6 +195,7 @@ async def test_passes_are_sent_until_a_reset_pool_has_healed(
     )
 
 
+@pytest.mark.slow
 async def test_an_application_that_never_heals_is_not_called_broken_without_a_fault(
     start: Start, app: Application
 ) -> None:

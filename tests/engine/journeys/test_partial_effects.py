@@ -109,6 +109,7 @@ def test_a_pending_order_is_sound_and_an_acknowledged_one_is_lost(tmp_path):
     assert (charged.partial, charged.verdict.value, stored.partial, stored.lost) == (0, "held", None, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", [{"capped": True}, {"read": False}, {"has_more": True}, {"settled": False}])
 def test_an_incomplete_reading_proves_nothing(tmp_path, state):
     charged = compared(tmp_path, EVERY, ACKNOWLEDGED, **state).journeys[0].effects[0]

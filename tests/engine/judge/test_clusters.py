@@ -184,6 +184,7 @@ def test_a_killed_leader_must_be_replaced_during_the_fault(tmp_path, scene, verd
     assert headline in result.headline
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("links", "elected", "verdict", "headline"),
     [

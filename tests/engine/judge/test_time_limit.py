@@ -43,6 +43,7 @@ def test_a_verdict_in_time_is_the_same() -> None:
     assert check(BANK, timeout="600").judgement == check(BANK).judgement
 
 
+@pytest.mark.slow
 def test_the_programs_of_a_checker_end_with_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def starts_a_program(*_: Any) -> None:
         (tmp_path / "pid").write_text(str(subprocess.Popen(["sleep", "600"]).pid))

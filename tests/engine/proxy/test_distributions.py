@@ -36,6 +36,7 @@ def test_it_is_distributed_as_it_says(name: str) -> None:
     assert scipy.stats.kstest(draws(name), wanted(name).cdf).pvalue > 0.001
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "other"), [(a, b) for a in NAMES for b in NAMES if a != b])
 def test_it_is_told_from_every_other_one(name: str, other: str) -> None:
     assert scipy.stats.kstest(draws(name), wanted(other).cdf).pvalue < 1e-6

@@ -127,6 +127,7 @@ def test_a_connection_that_comes_too_late_for_its_call_counts(
     ] == calls
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("for_one_call", "outcome"), [(False, DIED), (True, GAVE_UP)])
 def test_a_process_that_closes_its_call_and_exits_died_unless_it_ran_for_that_call(
     for_one_call: bool, outcome: Outcome

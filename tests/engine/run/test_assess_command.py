@@ -169,6 +169,7 @@ def test_nodes_with_a_command_are_awaited(monkeypatch: pytest.MonkeyPatch) -> No
     assert len(released) == 2
 
 
+@pytest.mark.slow
 def test_a_stopped_assessment_resumes_and_a_baseline_excuses_its_findings(
     folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

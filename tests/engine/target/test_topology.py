@@ -55,6 +55,7 @@ def views(target: Target, cuts: Cuts) -> list[frozenset[str]]:
     return [seen_by(node.name, target, cuts) for node in target.nodes]
 
 
+@pytest.mark.slow
 @given(SIZES, SEEDS)
 def test_in_a_majorities_ring_every_node_sees_a_majority_and_no_two_the_same(size: int, seed: int) -> None:
     target = service(size)

@@ -47,6 +47,7 @@ def test_the_record_is_on_disk_before_anything_happens(state: Path) -> None:
     assert Memory().look("n1") == {}
 
 
+@pytest.mark.slow
 def test_healing_needs_only_the_record(state: Path) -> None:
     record = undo.inject(state, undo.prepare(state, "r1", "f0", "kill", Kill(), NODE, 10))
     assert Memory().look("n1") == {"down": True}

@@ -131,6 +131,7 @@ async def test_laravel_wants_its_cookie_decoded_in_a_header(site: Site, browser:
     await assert_proved(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 async def test_wordpress_has_a_test_cookie_and_a_short_nonce_in_a_script(
     site: Site, browser: Browser, kind: str
@@ -167,6 +168,7 @@ async def test_wordpress_has_a_test_cookie_and_a_short_nonce_in_a_script(
     await assert_proved(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 async def test_gitea_answers_a_form_with_a_link_in_json(site: Site, browser: Browser, kind: str) -> None:
     def shown(ask: Ask, *fields: str) -> str:

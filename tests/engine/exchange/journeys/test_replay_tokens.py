@@ -27,6 +27,7 @@ def log_in(site: Site, browser: Browser) -> None:
     browser.fetch("POST", "/login", json={"user": "anna", "password": PASSWORD})
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("place", ["hidden field", "action", "name of a field"])
 async def test_a_token_of_a_form_is_good_once(site: Site, browser: Browser, kind: str, place: str) -> None:
@@ -82,6 +83,7 @@ async def test_a_script_copies_a_token_into_a_header(
     await assert_proved(site, browser.copy(kind))
 
 
+@pytest.mark.slow
 @BOTH
 async def test_a_session_has_one_token_at_a_time_on_the_page_after_its_login(
     site: Site, browser: Browser, kind: str

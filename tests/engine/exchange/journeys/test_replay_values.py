@@ -100,6 +100,7 @@ async def test_a_form_names_the_unique_field_in_its_errors(site: Site, browser: 
     await assert_proved(site, browser.copy("har"))
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("place", ["etag", "field"])
 async def test_a_change_names_the_version_that_it_has_read(

@@ -87,6 +87,7 @@ def mutations(text: str, rounds: int = ROUNDS) -> Iterator[str]:
         yield "".join(parts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text", [COMPOSE, f"{TILL}---\n{service('till', '{port: 80, targetPort: sql}')}"], ids=len
 )
@@ -101,6 +102,7 @@ def test_a_changed_text_is_read_or_refused(text: str) -> None:
     assert {0 < len(error) < 2_000 for error in errors} == {True}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [".env", "compose.yaml", "compose.override.yaml", "base/web.yaml"])
 def test_a_changed_project_is_read_or_refused(tmp_path: Path, name: str) -> None:
     write(tmp_path, SHOP)
@@ -109,6 +111,7 @@ def test_a_changed_project_is_read_or_refused(tmp_path: Path, name: str) -> None
             assert inspection.read_files(write(tmp_path, {name: changed}), environment={}).services
 
 
+@pytest.mark.slow
 def test_a_changed_ssh_configuration_is_read_or_refused(tmp_path: Path) -> None:
     for changed in mutations(CONFIG[CONFIG.index("Host matched") :], ROUNDS // 10):
         with suppress(Unreachable):
