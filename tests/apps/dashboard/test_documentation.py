@@ -18,6 +18,8 @@ from chaosboard.mcp import tools
 from engine import ROOT
 from tests.promises import releases
 
+pytestmark = pytest.mark.slow  # they build the manual
+
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
@@ -31,7 +33,6 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         yield folder
 
 
-@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("built")
 def test_every_page_is_served_with_its_pictures(client: Client) -> None:
@@ -45,7 +46,6 @@ def test_every_page_is_served_with_its_pictures(client: Client) -> None:
     assert "--dry-run" in client.get("/docs/commands/").content.decode()
 
 
-@pytest.mark.slow
 @pytest.mark.django_db
 @pytest.mark.usefixtures("built")
 def test_the_navigation_has_six_parts_and_opens_that_of_the_page(client: Client) -> None:

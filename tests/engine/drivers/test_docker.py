@@ -605,7 +605,7 @@ def test_the_faults_that_a_container_can_suffer(engine: DockerEngine) -> None:
     assert {"kill", "pause", "stop", "restart", "rolling-restart", "throttle", "isolate"} <= can
     assert "crash-loop" not in can  # it needs a node whose host is this one
     assert "clock-skew" not in can  # the engine has pids of its own, as one on another host
-    assert "seen on this host. Use the ssh driver" in Redirect().why_not_inject(node)
+    assert "found on this host. Use the ssh driver" in Redirect().why_not_inject(node)
 
 
 # When everything that hurt them is dead

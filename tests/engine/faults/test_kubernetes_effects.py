@@ -146,7 +146,7 @@ def test_kill_is_called_a_graceful_stop_where_the_pod_is_deleted(
         for way in ({}, {"image": "chaosboard"})
     ]
     assert lines == ["stop web-1 gracefully (pod deleted)", "kill web-1 (SIGKILL)"]
-    with pytest.raises(Refused, match="not by SEGV"):
+    with pytest.raises(Refused, match="not with SEGV"):
         prepared(state, web, "kill", signal="SEGV")
     assert prepared(state, web, "kill").line == "stop one gracefully (pod deleted)"
 
