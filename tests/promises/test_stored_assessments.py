@@ -46,6 +46,9 @@ class Shop(http.server.BaseHTTPRequestHandler):
 http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Shop).serve_forever()
 """
 REWORDED = {
+    "Set the path of its connection, such as /health.": (
+        "Enter a health check path, such as /health, in the service's connection settings."
+    ),
     "Needs a caller in Kubernetes": "Needs a caller with a supervisor",
     "shop has no health page": "only GET / is checked on shop",
     "passes of journey": "requests of journey",
