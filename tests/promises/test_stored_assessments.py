@@ -52,6 +52,8 @@ REWORDED = {
     "Needs a caller in Kubernetes": "Needs a caller with a supervisor",
     "shop has no health page": "only GET / is checked on shop",
     "passes of journey": "requests of journey",
+    "its dependency is away": "its dependency is down",
+    "Needs a journey with an effect": "Needs a journey with a data check",
     ", or remove it from optional.": ". If it is required, don't mark it optional.",
     "catch the errors of ratings and answer without it": "answer without ratings when a call to it fails",
     "Catch `": "When the call raises `",

@@ -200,7 +200,7 @@ def test_no_fault_is_injected_unless_the_effects_work(folder: Path, app: Applica
 
     result = perform(folder, app, journeys=[{**ORDER, "effects": [{**STORED, "within": "100ms"}]}])
 
-    assert result.headline == "Not started: data check stored of order did not find any test ID after 100 ms"
+    assert result.headline == "Not started: Data check stored of order did not find any test ID after 100 ms"
     assert (result.started, result.faults) == (False, ())
 
 
