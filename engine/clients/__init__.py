@@ -165,6 +165,7 @@ class Client(ABC):
     replicas: ClassVar[str] = ""  # why it cannot read from replicas; "" if it can
     libraries: ClassVar[tuple[str, ...]] = ()  # modules that are imported before the setup's timeout begins
     redelivers: ClassVar[bool] = False  # its queues promise each message at least once, and no order
+    _usage_reader: ClassVar[str] = ""  # names its `Reader`: see `engine.clients._usage`
 
     @abstractmethod
     def open(self, target: Target, use: DataSpec) -> Dataset:

@@ -48,6 +48,7 @@ class Etcd(Client):
     """
 
     keeps: ClassVar[frozenset[str]] = EVERYTHING
+    _usage_reader: ClassVar[str] = "engine.clients._usage.etcd:EtcdReader"
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use)

@@ -55,6 +55,7 @@ class Kafka(Client):
     replicas: ClassVar[str] = "only the leader of a partition is read; remove read_from"
     redelivers: ClassVar[bool] = True
     libraries: ClassVar[tuple[str, ...]] = ("aiokafka",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.kafka:KafkaReader"
 
     def why_not_supported(self, use: DataSpec) -> str:
         if self.replication_factor and (self.min_insync_replicas or 0) > self.replication_factor:

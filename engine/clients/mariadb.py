@@ -11,7 +11,7 @@ from engine.clients._sql_operations import Dialect
 from engine.parameters import param
 from engine.target import Node
 from engine.target.client_options import mariadb_options
-from engine.wire import Lost
+from engine.wire import Diagnosis, Lost
 from engine.wire.mysql import CLIENT_ERRORS as CLIENT_ERRORS
 from engine.wire.mysql import Mysql, Reply, ServerError
 from engine.wire.mysql_role import Member
@@ -57,6 +57,7 @@ class Mariadb(SqlClient):
         ),
     )
     libraries: ClassVar[tuple[str, ...]] = ("asyncmy",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.mariadb:MariadbReader"
 
     def dialect(self) -> Dialect:
         return Dialect(
@@ -110,7 +111,8 @@ async def _use_default_database(server: Mysql) -> None:
     try:
         names = {name for (name,) in await server.ask("SHOW DATABASES")} - SYSTEM_DATABASES
         if USUAL_DATABASE not in names and len(names) != 1:
-            raise Lost(f"the user has {len(names)} databases; set the database in the service's connection")
+            why = f"the user has {len(names)} databases; set the database in the service's connection"
+            raise Lost(Diagnosis(why, "database"))
         name = USUAL_DATABASE if USUAL_DATABASE in names else names.pop()
         await server.execute(f"USE `{name.replace('`', '``')}`")
     except BaseException:

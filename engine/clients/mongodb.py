@@ -65,6 +65,7 @@ class Mongodb(Client):
     )
     keeps: ClassVar[frozenset[str]] = EVERYTHING
     libraries: ClassVar[tuple[str, ...]] = ("pymongo",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.mongodb:MongodbReader"
 
     def __post_init__(self) -> None:
         if re.fullmatch(r"-\d+|0+", self.w):

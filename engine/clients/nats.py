@@ -45,8 +45,10 @@ class Nats(Client):
     """
 
     replicas_of: int = param(3, help="Number of replicas of the key-value bucket.", least=1, most=5)
+    storage: str = param("file", choices=("file", "memory"), help="Where the servers store the bucket.")
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
     libraries: ClassVar[tuple[str, ...]] = ("nats",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.nats:NatsReader"
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use, self)
@@ -102,7 +104,7 @@ class _Dataset(Dataset):
         return _Replica(self, node, last)
 
     async def prepare(self) -> None:
-        from nats.js.api import KeyValueConfig
+        from nats.js.api import KeyValueConfig, StorageType
 
         async def create(context: Any) -> None:
             config = KeyValueConfig(
@@ -110,6 +112,7 @@ class _Dataset(Dataset):
                 history=1,
                 ttl=LIFETIME,
                 replicas=self.client.replicas_of,
+                storage=StorageType(self.client.storage),
                 direct=self.use.read_from == "replicas",
             )
             await context.create_key_value(config)

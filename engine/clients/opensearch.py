@@ -56,6 +56,7 @@ class Opensearch(Client):
 
     keeps: ClassVar[frozenset[str]] = frozenset({"set"})
     replicas: ClassVar[str] = "the cluster chooses the shard copies for a search, so leave read_from out"
+    _usage_reader: ClassVar[str] = "engine.clients._usage.opensearch:OpensearchReader"
 
     def __post_init__(self) -> None:
         if re.search(r'[\s/\\?#"<>|%*,]|^_', self.like):

@@ -50,7 +50,9 @@ class Postgres(SqlClient):
         "", secret=True, help="Password. Default: the password of the service's connection."
     )
     database: str = param("", help="Database. Default: the database of the service's connection.")
+    options: str = param("", help="Settings of each session, as in -c synchronous_commit=off.")
     libraries: ClassVar[tuple[str, ...]] = ("psycopg",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.postgres:PostgresReader"
 
     def dialect(self) -> Dialect:
         return Dialect(
@@ -74,7 +76,7 @@ class Postgres(SqlClient):
         escaped = level.lower().replace(" ", "\\ ")
         login = self.user, self.password, self.database
         options = postgres_options(node.connection, node.host, node.port, *login)
-        settings = f"-c default_transaction_isolation={escaped}"
+        settings = f"{self.options} -c default_transaction_isolation={escaped}".lstrip()
         connect = partial(psycopg.AsyncConnection.connect, autocommit=True, prepare_threshold=None, **options)
         try:
             try:

@@ -48,6 +48,7 @@ class Rabbitmq(Client):
     replicas: ClassVar[str] = "only the leader of a queue delivers messages; remove read_from"
     redelivers: ClassVar[bool] = True
     libraries: ClassVar[tuple[str, ...]] = ("aiormq",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.rabbitmq:RabbitmqReader"
 
     def why_not_supported(self, use: DataSpec) -> str:
         if self.queue_type == "quorum" and not self.durable:

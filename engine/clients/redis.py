@@ -40,6 +40,7 @@ class Redis(Client):
         most=60,
     )
     keeps: ClassVar[frozenset[str]] = EVERYTHING
+    _usage_reader: ClassVar[str] = "engine.clients._usage.redis:RedisReader"
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use, self)

@@ -27,6 +27,7 @@ class Zookeeper(Client):
 
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
     libraries: ClassVar[tuple[str, ...]] = ("kazoo.client",)
+    _usage_reader: ClassVar[str] = "engine.clients._usage.zookeeper:ZookeeperReader"
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         return _Dataset(target, use)

@@ -1,4 +1,4 @@
-from engine.kinds import SLOW_FAILOVERS, Failover, Kind, Remedy, Safeguard, Setting
+from engine.kinds import SLOW_FAILOVERS, Failover, Kind, Remedy, Safeguard, Scheme, Setting
 from engine.kinds._shared.safeguards import (
     NEEDLESS_FAILOVERS,
     current_reads,
@@ -14,6 +14,8 @@ class Etcd(Kind):
     """Members of an etcd cluster."""
 
     label = "etcd"
+    schemes = {"etcd": Scheme(2379), "etcd+https": Scheme(2379, tls=True)}
+    options = ("read_from",)
 
     ports = (2379,)
     membership = {"": "engine.probes._membership.etcd:read"}

@@ -30,7 +30,7 @@ class Kafka(Kind):
 
     label = "Kafka"
     schemes = {"kafka": Scheme(9092), "kafka+ssl": Scheme(9093, tls=True)}
-    options = ("topic", "partition", "group", "sasl_mechanism")
+    options = ("topic", "partition", "group", "sasl_mechanism", "acks")
     has_users = True
     extra = Extra("Kafka", "aiokafka", "aiokafka[lz4]>=0.15.0,<0.16")
 

@@ -14,7 +14,7 @@ class Nats(Kind):
 
     label = "NATS"
     schemes = {"nats": Scheme(4222)}
-    options = ("stream", "management_port")
+    options = ("stream", "management_port", "read_from")
 
     has_pub_sub = True
     ports = (4222,)

@@ -63,13 +63,14 @@ class Postgres(Kind):
     label = "PostgreSQL"
     aliases = ("postgresql",)
     schemes = {"postgres": Scheme(5432), "postgresql": Scheme(5432)}
-    options = (  # of libpq
+    options = (  # of libpq, except the last
         "sslmode",
         "sslnegotiation",
         "channel_binding",
         "target_session_attrs",
         "application_name",
         "options",
+        "read_from",
     )
     has_users = True
     has_databases = True

@@ -29,7 +29,7 @@ class Redis(Kind):
         "valkey": Scheme(6379),
         "valkeys": Scheme(6379, tls=True),
     }
-    options = ("slot",)
+    options = ("slot", "wait", "read_from")
 
     has_pub_sub = True
     ports = (6379,)

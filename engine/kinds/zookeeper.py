@@ -1,4 +1,4 @@
-from engine.kinds import Failover, Kind, Knock, Safeguard, Setting
+from engine.kinds import Failover, Kind, Knock, Safeguard, Scheme, Setting
 from engine.kinds._shared.safeguards import (
     current_reads,
 )
@@ -13,7 +13,8 @@ class Zookeeper(Kind):
     """Servers of a ZooKeeper ensemble."""
 
     label = "ZooKeeper"
-    options = ("management_port",)
+    schemes = {"zookeeper": Scheme(2181)}
+    options = ("management_port", "read_from")
 
     ports = (2181,)
     membership = {"": "engine.probes._membership.zookeeper:read"}

@@ -2,32 +2,9 @@
 
 from dataclasses import dataclass
 
-from engine.errors import Refused
 from engine.probes import Leads, Session
-from engine.target import Node, split_address
-from engine.wire import NO_TLS, NotConnected
-from engine.wire.http import Http as Pool
-from engine.wire.http import Response
-
-
-@dataclass
-class Management:
-    """Requests to the HTTP server for operators, which carry `headers`.
-
-    Where the service speaks TLS, this server may not; it is asked in the clear only if there is no login to tell.
-    """
-
-    pool: Pool
-    headers: dict[str, str]
-
-    async def get(self, path: str) -> Response:
-        try:
-            return await self.pool.request("GET", path, headers=self.headers)
-        except NotConnected as error:
-            if str(error) != NO_TLS or self.headers:
-                raise
-        self.pool = Pool(self.pool.host, self.pool.port, self.pool.connections)
-        return await self.pool.request("GET", path)
+from engine.target import Node
+from engine.target._management import Management
 
 
 @dataclass
@@ -37,29 +14,3 @@ class ManagedSession(Session, Leads):
 
     async def close(self) -> None:
         await self.management.pool.close()
-
-
-def management(
-    node: Node, port: int | None, distance: int, *, tls: bool = True, headers: dict[str, str] | None = None
-) -> Management:
-    """That of `port`, of the option `management_port`, or else of the port `distance` above the node's own.
-
-    It bypasses a link proxy. Raises Refused for a bad option.
-    """
-    port = port or _port(node)
-    host, own_port = split_address(node.own_address)
-    connection = node.connection
-    context = connection.context() if tls else None
-    pool = Pool(host, port or own_port + distance, 4, tls=context, server_name=connection.server_name)
-    return Management(pool, headers or {})
-
-
-def _port(node: Node) -> int | None:
-    """`management_port` is one port, or one for each node: `n1=8081 n2=8082`."""
-    given, ports = str(node.connection.options.get("management_port", "")), {}
-    for word in given.replace(",", " ").split():
-        name, _, port = word.rpartition("=")
-        if not (port.isdecimal() and 0 < int(port) < 65536):
-            raise Refused(f"management_port: {word} is not a port.", "Write 15672, or n1=8081 n2=8082.")
-        ports[name] = int(port)
-    return ports.get(node.name, ports.get(""))

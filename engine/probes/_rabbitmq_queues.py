@@ -3,7 +3,6 @@
 import asyncio
 import re
 import time
-from base64 import b64encode
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -11,24 +10,14 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from engine.probes import MARK, View
-from engine.probes._management import Management, management
-from engine.target import Node
+from engine.target._management import Management
 from engine.wire import NO_TLS, WRONG_PASSWORD, Lost, NotConnected
 from engine.wire.amqp import QUEUE_PREFIX
 
-DISTANCE = 15672 - 5672  # from the default port of clients to that of the management API
 PAUSE = 0.1  # seconds between two questions: each costs the broker a login and a call to every member
 REMEDY = "enable rabbitmq_management, or set the option management_port"
 PLAIN_REMEDY = "set the option management_tls to no"
 UNDER_TEST = rf"^{re.escape(QUEUE_PREFIX)}[0-9]+\."
-
-
-def api_of(node: Node, user: str, password: str, port: int | None, tls: bool) -> Management:
-    """What is given here counts before the options of the connection. Raises Refused for a bad option."""
-    token = b64encode(f"{user or 'guest'}:{password or 'guest'}".encode()).decode()
-    tls = tls and str(node.connection.options.get("management_tls")).lower() not in ("no", "false")
-    headers = {"Authorization": f"Basic {token}"}
-    return management(node, port, DISTANCE, tls=tls, headers=headers)
 
 
 @dataclass

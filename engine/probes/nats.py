@@ -10,8 +10,9 @@ from engine import credentials
 from engine.json_object import Json
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unanswered
-from engine.probes._management import ManagedSession, management
+from engine.probes._management import ManagedSession
 from engine.target import Node
+from engine.target._management import management
 from engine.target.connection import Connection
 from engine.wire import WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, WireError
 from engine.wire._errors import quoted_bodies

@@ -10,15 +10,16 @@ from engine.parameters import param
 from engine.probes import GOOD, MARK, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.probes._management import ManagedSession
 from engine.probes._membership import Membership, address_of
-from engine.probes._rabbitmq_queues import DISTANCE, Queues, api_of
+from engine.probes._rabbitmq_queues import Queues
 from engine.target import Node
+from engine.target._management import RABBITMQ_DISTANCE, rabbitmq_api
 from engine.target.client_options.rabbitmq import amqp_endpoint
 from engine.target.connection import Connection
 from engine.wire import WANTS_TLS, Lost, Overload, WireError, amqp
 from engine.wire.amqp import Channel, ServerError
 from engine.wire.once import ask
 
-MANAGEMENT = DISTANCE
+MANAGEMENT = RABBITMQ_DISTANCE
 HELLO = b"AMQP\x00\x00\x09\x01"
 ALERT = b"\x15\x03"  # of TLS
 START = b"\x00\x0a\x00\x0a"  # class connection, method start: at byte 7 of the first frame
@@ -66,7 +67,7 @@ class Rabbitmq(Probe):
     def session(self, node: Node) -> Session:
         endpoint = amqp_endpoint(node)
         user, password = self.user or endpoint.user, credentials.reveal(self.password) or endpoint.password
-        api = api_of(node, user, password, self.management, self.management_tls)
+        api = rabbitmq_api(node, user, password, self.management, self.management_tls)
         named = str(node.connection.options.get("queue", "")) if self.queue == MARK else self.queue
         return _Session(node, api, Queues(api, endpoint.vhost, named), endpoint, self.check == "publish")
 
@@ -174,7 +175,7 @@ class _Session(ManagedSession):
 async def _read_membership(node: Node) -> Membership:
     """The management API lists the listeners of all nodes, for a user with the tag monitoring."""
     endpoint = amqp_endpoint(node)
-    api = api_of(node, endpoint.user, endpoint.password, None, True)
+    api = rabbitmq_api(node, endpoint.user, endpoint.password, None, True)
     try:
         answer = await api.get("/api/overview")
     finally:

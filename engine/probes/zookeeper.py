@@ -10,8 +10,9 @@ from engine.kinds import Failover
 from engine.kinds.zookeeper import sync_timeout
 from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unanswered
-from engine.probes._management import ManagedSession, management
+from engine.probes._management import ManagedSession
 from engine.target import Node
+from engine.target._management import management
 from engine.target.connection import Connection
 from engine.wire import Lost, WireError
 from engine.wire.once import ask

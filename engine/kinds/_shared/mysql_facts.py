@@ -126,6 +126,7 @@ def galera_failover(provider_options: str) -> Failover:
 
 
 class MysqlFamily(Kind):
+    options = ("read_from",)
     has_users = True
     has_databases = True
     ban = Ban(

@@ -37,7 +37,7 @@ def postgres_options(
         options["sslmode"] = "verify-full"
     elif connection.tls:
         options["sslmode"] = "require"
-    options |= connection.options
+    options |= {name: value for name, value in connection.options.items() if name != "read_from"}
     if options["sslmode"] in ("verify-ca", "verify-full"):
         options["sslrootcert"] = root_certificates(connection.ca)
     if connection.tls and connection.server_name:  # libpq compares the certificate with `host`

@@ -32,6 +32,7 @@ NO_SASL = Diagnosis("this listener has no SASL; remove the user from the service
 OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, DENIED, BAD_TIMESTAMP = 1, 3, 6, 29, 32
 ILLEGAL_SASL_STATE = 34
 FETCH_API, METADATA_API = 1, 3
+TOPIC_RESOURCE, BROKER_RESOURCE = 2, 4
 
 
 class ServerError(WireError):
@@ -251,9 +252,16 @@ class Broker:
 
     async def settings(self, broker: int, *names: str) -> dict[str, str]:
         """Raises ServerError if this is not the broker with that id, or the user may not describe the cluster."""
+        return await self._describe(BROKER_RESOURCE, str(broker), names)
+
+    async def topic_settings(self, topic: str, *names: str) -> dict[str, str]:
+        """Raises ServerError if the user may not read them."""
+        return await self._describe(TOPIC_RESOURCE, topic, names)
+
+    async def _describe(self, resource: int, name: str, settings: Sequence[str]) -> dict[str, str]:
         from aiokafka.protocol.admin import DescribeConfigsRequest
 
-        answer = await self.ask(DescribeConfigsRequest([(4, str(broker), list(names))]))
+        answer = await self.ask(DescribeConfigsRequest([(resource, name, list(settings))]))
         code, words, _, _, entries = answer.resources[0]
         if code:
             raise ServerError(code, words=words)

@@ -1,0 +1,32 @@
+from base64 import b64encode
+from collections.abc import Mapping
+
+import orjson
+
+from engine.clients._usage.asking import refused_by
+from engine.clients._usage.reader import Reader, Usage, words_of
+from engine.target import Node
+from engine.target.clients import etcd_client
+from engine.wire import Lost
+from engine.wire.etcd import describe
+
+READ = orjson.dumps({"key": b64encode(b"chaosboard/").decode(), "serializable": True})
+
+
+class EtcdReader(Reader[None]):
+    async def read(self, node: Node) -> None:
+        """Only tries the login."""
+        member = etcd_client(node, connections=1)
+        try:
+            answer = await member.request("POST", "/v3/kv/range", READ)
+        finally:
+            await member.close()
+        if answer.status == 403:
+            raise refused_by(node, "the user has no permission for the prefix chaosboard/")
+        if answer.status != 200:
+            raise Lost(describe(answer.status, answer.body))
+
+    def usage(self, answers: Mapping[str, None]) -> Usage:
+        if self.read_from() == "replicas":
+            return Usage(read_from="replicas", words=words_of(["serializable reads"]))
+        return Usage(words="the defaults of etcd's client: linearizable reads")

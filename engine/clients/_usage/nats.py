@@ -1,0 +1,119 @@
+from collections.abc import Collection, Mapping
+from typing import Any, NamedTuple
+
+import orjson
+
+from engine.clients import Failed
+from engine.clients._usage.asking import TIMEOUT, refused_by
+from engine.clients._usage.reader import USUAL_REPLICAS, Reader, Usage, Volatile, first, words_of
+from engine.errors import Refused
+from engine.json_object import Json
+from engine.target import Node
+from engine.target.client_options import nats_options
+from engine.text import count
+from engine.wire import WANTS_LOGIN, WRONG_PASSWORD, reason
+
+OWN = "KV_chaosboard_"  # begins the name of a workload's stream
+NOT_ENABLED = (10039, 10076)  # JetStream's codes: for the account, and for the server
+LIST_TIMEOUT = TIMEOUT - 1.0  # seconds; the list waits for the leader of each stream
+
+
+class Facts(NamedTuple):
+    servers: int
+    streams: dict[str, Json] | None  # the configuration of each one in the account; None if it was not read
+
+
+class NatsReader(Reader[Facts]):
+    noun = "stream"
+
+    async def read(self, node: Node) -> Facts:
+        connection = await _connect(node)
+        try:
+            greeting = connection._server_info
+            peers = max(len(self.service.nodes), len(greeting.get("connect_urls", ())))
+            streams = await self._streams(connection, bool(greeting.get("jetstream")))
+        finally:
+            await connection.close()
+        return Facts(peers if greeting.get("cluster") else 1, streams)
+
+    async def _streams(self, connection: Any, has_jetstream: bool) -> dict[str, Json] | None:
+        from nats.errors import NoRespondersError
+
+        off = Refused(
+            f"JetStream is off in {self.service.name}, so it stores no data.",
+            "Enable JetStream for the servers and for the user's account.",
+        )
+        streams: dict[str, Json] = {}
+        while True:
+            try:
+                request = orjson.dumps({"offset": len(streams)})
+                page = orjson.loads(
+                    (await connection.request("$JS.API.STREAM.LIST", request, LIST_TIMEOUT)).data
+                )
+            except NoRespondersError:
+                raise Failed("JetStream does not answer") if has_jetstream else off from None
+            except TimeoutError:  # also if the user may not list them
+                return None
+            if page.get("error", {}).get("err_code") in NOT_ENABLED:
+                raise off
+            if "error" in page or page.get("missing"):
+                return None
+            streams |= {each["config"]["name"]: each["config"] for each in page.get("streams") or ()}
+            if not page.get("streams") or len(streams) >= page["total"]:
+                return streams
+
+    def names(self, answer: Facts) -> Collection[str]:
+        return [name for name in answer.streams or () if not name.startswith((OWN, "$"))]
+
+    def usage(self, answers: Mapping[str, Facts]) -> Usage:
+        facts = first(answers) or Facts(len(self.service.nodes), None)
+        copies = bool(self.like) and facts.streams is not None
+        config: Json = {"num_replicas": min(USUAL_REPLICAS, facts.servers) or 1, "storage": "file"}
+        if copies and not (config := (facts.streams or {}).get(self.like, {})):
+            raise self.unknown_like(facts)
+        settings = f"{count(config['num_replicas'], 'replica')} and {config['storage']} storage"
+        words = self.as_like_has(settings) if copies else f"{settings}, chaosboard's default for a stream"
+        # The clients of a key-value bucket read from any replica if its stream allows that.
+        is_direct = self.like.startswith("KV_") and config.get("allow_direct") and config["num_replicas"] > 1
+        read_from = self.read_from(usual="replicas" if is_direct else "leader")
+        if read_from == "replicas" and "read_from" in self.url:
+            words = words_of(["direct reads"], words)
+        elif read_from == "replicas":
+            words = f"direct reads, {words}"
+        options = {"replicas_of": config["num_replicas"], "storage": config["storage"]}
+        return Usage(options, read_from, words, *self._volatile(facts))
+
+    def _volatile(self, facts: Facts) -> tuple[Volatile, str]:
+        if facts.streams is None:
+            return Volatile.ANY_NODE, f"{self.service.name} may have streams in memory: they were not listed."
+        for name, config in sorted(facts.streams.items()):
+            if config["storage"] == "memory" and not name.startswith(OWN):
+                return Volatile.ANY_NODE, f"The stream {name} is stored only in memory."
+        return Volatile.NONE, ""
+
+
+async def _connect(node: Node) -> Any:
+    import nats
+
+    errors: list[Exception] = []
+
+    async def note(error: Exception) -> None:
+        errors.append(error)
+
+    options = nats_options(node)
+    try:
+        return await nats.connect(
+            f"nats://{node.host}:{node.port}",
+            allow_reconnect=False,
+            max_reconnect_attempts=1,  # with 0 it tries the first connection for ever
+            reconnect_time_wait=0,
+            name="chaosboard",
+            error_cb=note,
+            **options,
+        )
+    except (nats.errors.Error, OSError) as error:
+        cause = errors[-1] if errors else error
+        if "Authorization Violation" in str(cause):
+            has_login = options.keys() & {"user", "token"}
+            raise refused_by(node, WRONG_PASSWORD if has_login else WANTS_LOGIN) from None
+        raise Failed(reason(cause)) from None

@@ -1,0 +1,122 @@
+import asyncio
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+import orjson
+
+from engine.clients._usage.asking import TIMEOUT
+from engine.clients._usage.reader import Reader, Usage, Volatile, first
+from engine.errors import BadInput, Problem
+from engine.json_object import Json
+from engine.target import Node
+from engine.target._management import Management, rabbitmq_api
+from engine.target.client_options.rabbitmq import amqp_endpoint
+from engine.text import count
+from engine.wire import WireError
+from engine.wire.amqp import QUEUE_PREFIX, Channel
+
+TYPES = ("quorum", "classic")  # that the workload can declare
+COLUMNS = "name,vhost,type,durable,exclusive,members,messages,messages_persistent"
+API_TIMEOUT = TIMEOUT - 1.0  # seconds
+
+
+class Facts(NamedTuple):
+    queues: list[Json] | None  # of all virtual hosts, without those of workloads; None if they were not read
+    default_type: str = ""  # of the virtual host
+
+
+class RabbitmqReader(Reader[Facts]):
+    noun = "queue"
+
+    @property
+    def _vhost(self) -> str:
+        return self.service.connection.database or "/"
+
+    async def read(self, node: Node) -> Facts:
+        endpoint = amqp_endpoint(node)
+        await (await Channel.open(endpoint)).close()
+        api = rabbitmq_api(node, endpoint.user, endpoint.password, None, True)
+        try:
+            with suppress(WireError, TimeoutError, ValueError):
+                async with asyncio.timeout(API_TIMEOUT):
+                    queues, vhosts = await asyncio.gather(
+                        _get(api, f"queues?columns={COLUMNS}"),
+                        _get(api, "vhosts?columns=name,default_queue_type"),
+                    )
+                own: Json = next((vhost for vhost in vhosts if vhost["name"] == self._vhost), {})
+                others = [queue for queue in queues if not queue["name"].startswith(QUEUE_PREFIX)]
+                return Facts(others, own.get("default_queue_type", ""))
+        finally:
+            await api.pool.close()
+        return Facts(None)
+
+    def _in_vhost(self, facts: Facts) -> dict[str, Json]:
+        return {queue["name"]: queue for queue in facts.queues or () if queue["vhost"] == self._vhost}
+
+    def names(self, answer: Facts) -> Collection[str]:
+        return [
+            name
+            for name, queue in self._in_vhost(answer).items()
+            if queue.get("type") in TYPES and not queue.get("exclusive") and not name.startswith("amq.")
+        ]
+
+    def usage(self, answers: Mapping[str, Facts]) -> Usage:
+        facts = first(answers) or Facts(None)
+        options, words = self._copied(facts) if self.like and facts.queues is not None else self._usual(facts)
+        return Usage(options, "leader", f"confirmed, persistent messages and {words}", *self._volatile(facts))
+
+    def _copied(self, facts: Facts) -> tuple[Json, str]:
+        if not (queue := self._in_vhost(facts).get(self.like)):
+            raise self.unknown_like(facts)
+        if queue["type"] not in TYPES:
+            why = (
+                f"{self.like} is a {queue['type']}, which can't be tested. Choose a quorum or classic queue."
+            )
+            raise BadInput([Problem("like", why)])
+        options = {"queue_type": queue["type"], "durable": queue["durable"]}
+        words = f"a {'durable' if queue['durable'] else 'transient'} {queue['type']} queue"
+        if queue["type"] == "quorum" and queue.get("members"):
+            options["members"] = len(queue["members"])
+            words = f"a quorum queue of {count(options['members'], 'member')}"
+        self.has_copied = True
+        return options, f"{words}, like the queue {self.like}"
+
+    def _usual(self, facts: Facts) -> tuple[Json, str]:
+        queues = self._in_vhost(facts)
+        types = {queues[name]["type"] for name in self.names(facts)}
+        if len(types) == 1:
+            chosen, source = types.pop(), "the type of all existing queues"
+        elif facts.default_type in TYPES:
+            chosen, source = facts.default_type, "the default type of the virtual host"
+        else:
+            chosen, source = "classic", "RabbitMQ's default type"
+        return {"queue_type": chosen}, f"a durable {chosen} queue, {source}"
+
+    def _volatile(self, facts: Facts) -> tuple[Volatile, str]:
+        if facts.queues is None:
+            why = f"{self.service.name} may have transient messages: its management API was not read."
+            return Volatile.ANY_NODE, why
+        why = next(filter(None, map(_why_volatile, facts.queues)), "")
+        return Volatile.ANY_NODE if why else Volatile.NONE, why
+
+
+def _why_volatile(queue: Json) -> str:
+    name = queue["name"]
+    if not queue["durable"]:
+        return f"The queue {name} is not durable, so it ends with its node."
+    if queue.get("type", "classic") != "classic":
+        return ""
+    if "messages_persistent" not in queue:
+        return f"The classic queue {name} may hold transient messages: RabbitMQ has no statistics of it."
+    if queue.get("messages", 0) > queue["messages_persistent"]:
+        return f"The classic queue {name} holds transient messages, which a restart discards."
+    return ""
+
+
+async def _get(api: Management, path: str) -> Any:
+    """Raises WireError or ValueError."""
+    answer = await api.get(f"/api/{path}")
+    if answer.status != 200:
+        raise ValueError(f"status {answer.status}")
+    return orjson.loads(answer.body)

@@ -1,0 +1,92 @@
+"""The base of the readers, one for each type of service, and their result."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import ClassVar, Generic, TypeVar
+
+from engine.calls import READ_FROM
+from engine.errors import BadInput, Problem, Refused
+from engine.json_object import Json
+from engine.target import Node, Target
+from engine.text import join
+
+T = TypeVar("T")
+MAX_NAMES = 10  # in an error
+FROM_URL = "as the URL says"
+FROM_REPLICAS = "reads from replicas"
+USUAL_REPLICAS = 3
+
+
+class Volatile(Enum):
+    """Whose end can destroy data that the store has only in memory."""
+
+    NONE = auto()
+    LEADER = auto()
+    ANY_NODE = auto()
+
+
+@dataclass(frozen=True)
+class Usage:
+    options: Json = field(default_factory=dict)  # the workload's `client`
+    read_from: str = "leader"
+    words: str = (
+        ""  # completes "Tested with …", as in "3 replicas and file storage, as the stream ORDERS has"
+    )
+    volatile: Volatile = Volatile.NONE
+    why_volatile: str = ""  # a sentence, as in "redis has no append-only file."
+
+
+class Reader(Generic[T]):
+    """Finds the usage of one service. `T` is what a node tells."""
+
+    noun: ClassVar[str] = ""  # for what `like` names; also the connection's option that names one
+    needs_all_nodes: ClassVar[bool] = False  # otherwise the first answer is enough
+
+    def __init__(self, service: Target, like: str) -> None:
+        self.service = service
+        self.url = {name: str(value) for name, value in service.for_clients().connection.options.items()}
+        self.like = like or self.url.get(self.noun, "")
+        self.has_copied = False  # the usage has the settings of `like`
+
+    async def read(self, node: Node) -> T:
+        """Raises Refused, Failed or WireError. Without this method, no node is asked."""
+        raise NotImplementedError
+
+    def usage(self, answers: Mapping[str, T]) -> Usage:
+        """`answers` are by the name of the node, and may be empty. Raises Refused or BadInput."""
+        return Usage(
+            words="the requests of the service" if self.service.connection.requests else "default options"
+        )
+
+    def names(self, answer: T) -> Collection[str]:
+        """What `like` may name."""
+        return ()
+
+    def read_from(self, usual: str = "leader") -> str:
+        """The URL's option of that name. Raises Refused."""
+        value = self.url.get("read_from", usual)
+        if value not in READ_FROM:
+            raise Refused(f"read_from: {value} is not known.", f"Use {' or '.join(READ_FROM)}.")
+        return value
+
+    def unknown_like(self, answer: T) -> BadInput:
+        names = sorted(self.names(answer))
+        shown = names if len(names) <= MAX_NAMES else [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES:,} more"]
+        remedy = f"It has {join(shown)}." if names else "Create it, or leave the name out."
+        return BadInput([Problem("like", f"{self.service.name} has no {self.noun} {self.like}. {remedy}")])
+
+    def as_like_has(self, settings: str) -> str:
+        """Notes that `like` was copied, and returns the words for that."""
+        self.has_copied = True
+        return f"{settings}, as the {self.noun} {self.like} has"
+
+
+def first(answers: Mapping[str, T]) -> T | None:
+    return next(iter(answers.values()), None)
+
+
+def words_of(from_url: list[str], *others: str) -> str:
+    """What the URL asks for, then the other parts that are not empty."""
+    asked = f"{join(from_url)}, {FROM_URL}" if from_url else ""
+    return ", and ".join(filter(None, (asked, *others)))

@@ -1,0 +1,87 @@
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+
+from engine.clients._redis_claims import Info
+from engine.clients._redis_replicas import replica_addresses
+from engine.clients._usage.asking import refused_by
+from engine.clients._usage.reader import FROM_REPLICAS, Reader, Usage, Volatile, words_of
+from engine.target import Node
+from engine.target.clients import redis_client
+from engine.wire import WANTS_PASSWORD, WRONG_PASSWORD, WireError
+from engine.wire.redis import ServerError
+from engine.wire.redis_role import info
+
+REPLICA_TIMEOUT = 1.0  # seconds
+DEFAULTS = "the defaults of redis-py: no WAIT after a write"
+
+
+class RedisReader(Reader[list[Info]]):
+    """A node tells its INFO. Through a Sentinel, those of the primary and of its replicas are read."""
+
+    needs_all_nodes = True
+
+    async def read(self, node: Node) -> list[Info]:
+        try:
+            own = await _info(node)
+        except ServerError as error:
+            if str(error).startswith(("NOAUTH", "WRONGPASS")):
+                why = WRONG_PASSWORD if node.connection.password else WANTS_PASSWORD
+                raise refused_by(node, why) from None
+            if str(error).startswith(("ERR", "DENIED")):  # to AUTH or SELECT, or in protected mode
+                raise refused_by(node, f"`{str(error).partition('. ')[0]}`") from None
+            raise
+        replicas = replica_addresses(own) if node.connection.sentinel else []
+        return [own, *await asyncio.gather(*(_info_of_replica(node, address) for address in replicas))]
+
+    def usage(self, answers: Mapping[str, list[Info]]) -> Usage:
+        wait, read_from = self.url.get("wait", "0"), self.read_from()
+        asked = [f"`WAIT {wait}` after each write"] if wait != "0" else []
+        asked += [FROM_REPLICAS] if read_from == "replicas" else []
+        words = words_of(asked, DEFAULTS if wait == "0" else "")
+        options = {} if wait == "0" else {"wait": int(wait) if wait.isdecimal() else wait}
+        return Usage(options, read_from, words, *self._volatile(answers))
+
+    def _volatile(self, answers: Mapping[str, list[Info]]) -> tuple[Volatile, str]:
+        infos = [each for node in self.service.nodes for each in answers.get(node.name, [{}])]
+        servers = [each for each in infos if _mode(each) != "sentinel"] or [{}]
+        logs = {server.get("aof_enabled") for server in servers}
+        if logs == {"1"}:
+            return Volatile.NONE, ""
+        primaries = {server.get("run_id") for server in servers if server.get("role") == "master"}
+        is_sharded = "slot" in self.url or len(primaries) > 1 or "cluster" in map(_mode, servers)
+        name = self.service.name
+        if logs == {"0"}:
+            why = f"{name} has no append-only file, so a primary that restarts can lose its keys."
+        elif "0" in logs:
+            why = f"A node of {name} has no append-only file, so a restart can lose keys."
+        else:
+            why = f"{name} may have no append-only file: `appendonly` was not read on every node."
+        return Volatile.ANY_NODE if is_sharded else Volatile.LEADER, why
+
+
+def _mode(server: Info) -> str:
+    return server.get("redis_mode") or server.get("server_mode", "")
+
+
+async def _info(node: Node, address: str = "") -> Info:
+    """Only the mode, for a user who may not call INFO."""
+    client = redis_client(node, address)
+    try:
+        return await info(client, "default")
+    except ServerError as error:
+        if not str(error).startswith(("NOPERM", "ERR unknown command")):
+            raise
+        with suppress(ServerError):
+            reply = await client.call("HELLO", 2)
+            return {"redis_mode": reply[reply.index(b"mode") + 1].decode()}
+        return {}
+    finally:
+        await client.close()
+
+
+async def _info_of_replica(node: Node, address: str) -> Info:
+    with suppress(WireError, ServerError, TimeoutError):
+        async with asyncio.timeout(REPLICA_TIMEOUT):
+            return await _info(node, address)
+    return {}

@@ -1,0 +1,12 @@
+from collections.abc import Mapping
+
+from engine.clients._usage.reader import Reader, Usage, words_of
+
+
+class ZookeeperReader(Reader[None]):
+    """Asks no node, since ZooKeeper accepts every digest login."""
+
+    def usage(self, answers: Mapping[str, None]) -> Usage:
+        if self.read_from(usual="replicas") == "leader":
+            return Usage(words=words_of(["`sync` before each read"]))
+        return Usage(read_from="replicas", words="the defaults of ZooKeeper's client: reads without `sync`")
