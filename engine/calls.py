@@ -1,5 +1,6 @@
 """The calls that a workload makes through a client, and the answers."""
 
+import time
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -38,6 +39,8 @@ class DataSpec:
     keys: tuple[str, ...] = ()
     given: dict[str, int] = field(default_factory=dict)
     clients: int = 0  # how many use it; 0 if unknown
+    # In Unix seconds. Clients put it into names, so that a later run can open the same data.
+    began: int = field(default_factory=lambda: int(time.time()), compare=False, repr=False)
 
 
 class Place:

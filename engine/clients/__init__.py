@@ -158,6 +158,10 @@ class Dataset(ABC):
     async def remove(self) -> None:
         """Deletes all of it from the system. Raises Failed or Unknown."""
 
+    async def _remove_abandoned(self, operations: int) -> None:
+        """As `remove`, without `prepare`: another process wrote the data, in at most so many `operations`."""
+        await self.remove()
+
 
 @dataclass(frozen=True)
 class Client(ABC):

@@ -87,6 +87,13 @@ class HttpDataset(Dataset):
             node = await session.next_node()
             await for_each(keys if self.requests.uses("remove", "key") else keys[:1], node.remove)
 
+    async def _remove_abandoned(self, operations: int) -> None:
+        """The elements of a set count up from 0, at most one for each operation."""
+        elements = [SET] if self.has_own_sets else range(operations)
+        names = elements if self.use.what == "set" else self.use.keys
+        self.keys.sent.update(map(self.keys.key, (*names, MARKER)))
+        await self.remove()
+
 
 @dataclass(eq=False)
 class _Session(Session):

@@ -92,7 +92,7 @@ class SqlDataset(Dataset):
         super().__init__(target, use)
         self.servers = servers
         self.finder = PrimaryFinder(servers(target), Leadership(), replication)
-        name = f"chaosboard_{int(time.time()):x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}"
+        name = f"chaosboard_{use.began:x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}"
         self.tables = Tables(name, use.what, dialect, lock)
         self.replicas = Replicas(self.tables)
         self.group: list[str] = []  # the nodes that took writes at the start, if there were several

@@ -101,6 +101,13 @@ class _Dataset(Dataset):
         with suppress(Failed):  # an earlier attempt revoked it, or else it expires
             await self._ask_any("/v3/lease/revoke", {"ID": self.lease})
 
+    async def _remove_abandoned(self, operations: int) -> None:
+        """Each key names the lease. Without any key, the lease is left to expire."""
+        first = await self._ask_any("/v3/kv/range", {**self.all_keys(), "limit": 1})
+        for kv in first.get("kvs", ()):
+            self.lease = kv.get("lease", "0")
+            await self.remove()
+
     def all_keys(self) -> Json:
         end = self.prefix[:-1] + chr(ord(self.prefix[-1]) + 1)
         return {"key": _encoded(self.prefix), "range_end": _encoded(end)}

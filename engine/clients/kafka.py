@@ -63,7 +63,7 @@ class Kafka(Client):
         return super().why_not_supported(use)
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
-        topic = records.own_topic(use.prefix.removeprefix("chaosboard/"))
+        topic = records.own_topic(use.prefix.removeprefix("chaosboard/"), use.began)
         return _Dataset(target, use, self, topic, kept=f"topic {topic}" if self.keep else "")
 
 

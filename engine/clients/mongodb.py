@@ -105,7 +105,7 @@ class Mongodb(Client):
         concern: Json = {"w": int(self.w) if self.w.isdecimal() else self.w or None, "j": self.journal}
         return Documents(
             database=self.database or database_of(target.connection),
-            name=f"chaosboard_{int(time.time()):x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}",
+            name=f"chaosboard_{use.began:x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}",
             what=use.what,
             write_concern=concern,
             read_concern=self.read_concern or "",

@@ -59,7 +59,7 @@ class Rabbitmq(Client):
 
     def open(self, target: Target, use: DataSpec) -> Dataset:
         run = use.prefix.removeprefix("chaosboard/").replace("/", ".")
-        return _Dataset(target, use, self, f"{amqp.QUEUE_PREFIX}{int(time.time())}.{run}")
+        return _Dataset(target, use, self, f"{amqp.QUEUE_PREFIX}{use.began}.{run}")
 
 
 @dataclass(eq=False)

@@ -1,4 +1,5 @@
 import asyncio
+import re
 import time
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
@@ -147,6 +148,25 @@ class _Dataset(Dataset):
                     await session.at_primary(("UNLINK", key))
             if not found.shards:
                 self.leadership.not_deposed(found.answers)
+
+    async def _remove_abandoned(self, operations: int) -> None:
+        """Scans the database only for a workload whose keys are not known in advance."""
+        for name in (None, *self.use.keys):
+            self.key(name)
+        if not self.use.keys and self.use.what not in ("set", "queue"):
+            await self._scan_for_keys()
+        await self.remove()
+
+    async def _scan_for_keys(self) -> None:
+        pattern, cursor = re.sub(r"[][*?\\]", r"\\\g<0>", self.use.prefix) + "/*", b"0"
+        async with self.session(0) as session:
+            while True:
+                ((cursor, keys),) = await session.at_primary(
+                    ("SCAN", cursor, "MATCH", pattern, "COUNT", 1000)
+                )
+                self.used_keys.update(key.decode() for key in keys)
+                if cursor == b"0":
+                    return
 
 
 @dataclass(eq=False)

@@ -22,7 +22,7 @@ class Zookeeper(Client):
     """ZooKeeper nodes under a path of their own. Transaction IDs (zxid) are versions.
 
     Reads follow a `sync`, except those from replicas. Compare-and-set, append and add read first, then write only if
-    the version is unchanged. If the workload is killed, its data stays under /chaosboard.
+    the version is unchanged.
     """
 
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})

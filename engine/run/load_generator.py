@@ -6,7 +6,7 @@ It writes history.arrows, ops.bin and dataset.json into the spec's directory. It
 write was acknowledged and read back. After `stop` it waits for the open
 operations, makes the workload's last calls, compares the replicas, removes its data from the target, and says `done`.
 After the message {"hurry": true} it waits for no replica.
-The end of its input ends it at once.
+The end of its input ends it at once. While it works, it removes the data that earlier runs left in the service.
 """
 
 import asyncio
@@ -31,6 +31,7 @@ from engine.experiment import compatibility
 from engine.history.arrow_writer import FILE_NAME
 from engine.history.arrow_writer import Writer as History
 from engine.parameters import build
+from engine.run._leftovers import Leftovers
 from engine.run._replicas import Contents, Ledger, ReplicaCheck, ReplicaState, contents_of
 from engine.run.observer_specs import LoadSpec
 from engine.run.parent_pipe import ParentPipe, say
@@ -45,6 +46,7 @@ FLUSH_INTERVAL = 0.025  # seconds
 PREPARE_TIMEOUT = 10.0  # seconds, retries included, as in the two below
 LAST_READ_TIMEOUT = 15.0
 REMOVE_TIMEOUT = 3.0  # where the last reads failed; else PREPARE_TIMEOUT
+LEFTOVERS_TIMEOUT = 1.0  # seconds for which the end of a run waits for the removal of earlier runs' data
 MIN_LAST_CALL_TIMEOUT = 5.0  # seconds; the answer to the last call may be large
 LAST_CALL_RATE = 50_000  # the last call gets another second for so many operations of the run
 MAX_LAST_CALL_TIMEOUT = 25.0  # seconds
@@ -97,6 +99,7 @@ class LoadGenerator:
         self.stopping = False
         self.moves = 0  # how often nodes have moved
         self.service = dataset.target  # with all its nodes, also if the clients use its entry address
+        self._leftovers: Leftovers | None = None  # None without a state directory
         self._ledger = Ledger(workload)
         self._final: Contents = {}  # the answers to the last calls
         self._hurry = asyncio.Event()
@@ -116,6 +119,8 @@ class LoadGenerator:
     ) -> Done:
         """As `perform`, with the answer."""
         f, value, key = call
+        if self._leftovers:
+            self._leftovers.count_operation()
         op, _ = self.history.invoke(process, f, key, value, scheduled)
         outcome, error, version, timed_out = Outcome.OK, "", None, False
         try:
@@ -150,11 +155,27 @@ class LoadGenerator:
 
     async def run(self, ending: "asyncio.Future[Any]") -> None:
         """Works until `ending`; says `ready` once a write was acknowledged and read back."""
-        if error := await _persist(self.dataset.prepare, PREPARE_TIMEOUT):
-            raise EngineError(f"Setup of the workload fails: {error.rstrip('.')}.", REMEDY)
+        if self._leftovers:
+            self._leftovers.begin()
+        removal = None
+        try:
+            if error := await _persist(self.dataset.prepare, PREPARE_TIMEOUT):
+                raise EngineError(f"Setup of the workload fails: {error.rstrip('.')}.", REMEDY)
+            if self._leftovers:  # only now: the setup refuses a service in which a write could do harm
+                removal = asyncio.create_task(self._leftovers.remove_earlier())
+            await self._work(ending)
+            if removal and ending.result() == "stop":
+                await asyncio.wait([removal], timeout=LEFTOVERS_TIMEOUT)
+        finally:
+            if removal:
+                removal.cancel()
+            if self._leftovers:
+                self._leftovers.close()
+
+    async def _work(self, ending: "asyncio.Future[Any]") -> None:
         if error := await self._try_out():
             self.history.close()
-            await _persist(self.dataset.remove, REMOVE_TIMEOUT)
+            await _persist(self._remove, REMOVE_TIMEOUT)
             raise EngineError(f"{error.rstrip('.')}.", REMEDY)
         if len(self.dataset.target.nodes) > 1:
             await _persist(self._note_serving, SERVING_TIMEOUT)
@@ -245,6 +266,8 @@ class LoadGenerator:
         except Gone:
             if "unread" in self._state and "gone" not in self._state:
                 raise  # the data may come back with its node
+        if self._leftovers:
+            self._leftovers.forget()
 
     async def _note_serving(self) -> None:
         self._note({"serving": await self.dataset.serving()})
@@ -391,6 +414,8 @@ def read(spec: LoadSpec) -> LoadGenerator:
         workload, compatibility.open_for(name, workload, target, key), directory, target.nodes
     )
     load.service = target
+    if state := os.environ.get(files.OWNER):
+        load._leftovers = Leftovers(Path(state), target, spec["workload"], load.dataset)
     return load
 
 

@@ -29,8 +29,8 @@ class Fetched(NamedTuple):
     following: int  # the offset to go on with
 
 
-def own_topic(run: str) -> str:
-    return f"chaosboard.workload.{int(time.time())}.{re.sub(r'[^A-Za-z0-9.-]', '-', run)[-100:]}"
+def own_topic(run: str, began: int = 0) -> str:
+    return f"chaosboard.workload.{began or int(time.time())}.{re.sub(r'[^A-Za-z0-9.-]', '-', run)[-100:]}"
 
 
 def age_of(topic: str) -> float | None:

@@ -1,0 +1,138 @@
+"""Test data that earlier runs left in a service, because they were killed or could not remove it.
+
+Each load process keeps a locked record of its data in the state directory, until that data is removed.
+"""
+
+import asyncio
+import json
+import os
+import re
+import time
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import IO, TypedDict
+from urllib.parse import quote
+
+from engine import state as files
+from engine.clients import REGISTRY as CLIENTS
+from engine.clients import Dataset, Failed, Gone, Unknown
+from engine.experiment import compatibility
+from engine.json_object import Json
+from engine.parameters import build
+from engine.target import Target, identity
+from engine.workloads import REGISTRY as WORKLOADS
+
+PREFIX = re.compile(r"chaosboard/.+-[0-9a-f]{8}")
+MAX_AGE = 30 * 24 * 3600  # seconds, after which no run tries to remove the data any more
+MAX_RECORDS = 20  # for one run, the newest first
+ATTEMPTS = 3  # each begins at another node
+TIMEOUT = 30.0  # seconds for the data of one run
+MIN_STEP = 100  # operations between two updates of a record
+
+
+class Record(TypedDict):
+    kind: str
+    addresses: list[str]
+    database: str
+    workload: dict[str, Json]  # as in `LoadSpec`
+    prefix: str
+    began: int  # as in `DataSpec`
+    operations: int  # the run made at most so many
+
+
+class Leftovers:
+    """The record of this run, and those of earlier runs on its service. No method raises."""
+
+    def __init__(self, state: Path, service: Target, workload: dict[str, Json], dataset: Dataset) -> None:
+        self._service = service
+        self._folder = state / "leftovers" / quote(service.name, safe="")
+        self._path = self._folder / f"{quote(dataset.use.prefix, safe='')}.json"
+        self._record: Record = {
+            "kind": service.kind,
+            "addresses": [identity(node.address) for node in service.nodes],
+            "database": service.connection.database,
+            "workload": workload,
+            "prefix": dataset.use.prefix,
+            "began": dataset.use.began,
+            "operations": MIN_STEP,
+        }
+        # A plug-in's `remove` may rely on its `prepare`.
+        self._is_removable = not dataset.kept and service.kind in CLIENTS.built_in()
+        self._file: IO[str] | None = None
+        self._operations = 0
+
+    def begin(self) -> None:
+        """To be called before the first write."""
+        if self._is_removable:
+            with suppress(OSError):
+                lock = files.lock(self._path, json.dumps(self._record))
+                self._file = None if isinstance(lock, str) else lock
+
+    def count_operation(self) -> None:
+        """To be called before each operation."""
+        self._operations += 1
+        if self._file and self._operations > self._record["operations"]:
+            self._record["operations"] += max(MIN_STEP, self._operations // 10)
+            with suppress(OSError):
+                os.pwrite(self._file.fileno(), json.dumps(self._record).encode(), 0)  # it never gets shorter
+
+    def forget(self) -> None:
+        """The data of this run is removed."""
+        with suppress(OSError):
+            self._path.unlink()
+
+    def close(self) -> None:
+        if self._file:
+            self._file.close()
+            self._file = None
+
+    async def remove_earlier(self) -> None:
+        for path, record in self._abandoned()[:MAX_RECORDS]:
+            with suppress(Exception):  # the record stays for the next run, and this run must not fail
+                async with asyncio.timeout(TIMEOUT):
+                    await _remove(self._reopen(record), record["operations"])
+                path.unlink()
+
+    def _abandoned(self) -> list[tuple[Path, Record]]:
+        found: list[tuple[int, Path, Record]] = []
+        for path in self._folder.glob("*.json"):
+            with suppress(OSError, ValueError, LookupError, TypeError):
+                if files.is_locked(path):
+                    continue
+                if time.time() - path.stat().st_mtime > MAX_AGE:
+                    path.unlink()
+                elif self._is_of_this_service(record := files.read(path)):
+                    found.append((int(record["began"]), path, record))
+        return [(path, record) for _, path, record in sorted(found, reverse=True)]
+
+    def _is_of_this_service(self, record: Record) -> bool:
+        """Another cluster may have had its name. The addresses that a selector finds may all have changed."""
+        has_same_nodes = self._service.selector or set(record["addresses"]) & set(self._record["addresses"])
+        return bool(
+            has_same_nodes and record["kind"] == self._service.kind and PREFIX.fullmatch(record["prefix"])
+        )
+
+    def _reopen(self, record: Record) -> Dataset:
+        ((name, params),) = record["workload"].items()
+        workload = build(WORKLOADS.get(name), params)
+        connection = replace(self._service.connection, database=record["database"])
+        client = compatibility.client_for(name, workload, record["kind"], connection.requests)
+        use = replace(workload.data_spec(record["prefix"]), began=record["began"])
+        return client.open(
+            compatibility.reached_by(workload, replace(self._service, connection=connection)), use
+        )
+
+
+async def _remove(dataset: Dataset, operations: int) -> None:
+    """Raises Failed or Unknown."""
+    if dataset.kept:
+        raise Failed(dataset.kept)
+    for attempt in range(1, ATTEMPTS + 1):
+        try:
+            with suppress(Gone):
+                await dataset._remove_abandoned(operations)
+            return
+        except (Failed, Unknown):
+            if attempt == ATTEMPTS:
+                raise

@@ -1,0 +1,81 @@
+"""The usage of a service as an assessment reads it, and runs that leave their test data behind."""
+
+import asyncio
+import os
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from engine import state
+from engine.clients import _usage
+from engine.clients._usage import asking, nats, rabbitmq, redis
+from engine.run import _leftovers, load_generator
+from engine.target import Target
+from tests.support.harness.deadline import DEADLINE, until, until_async
+
+
+@contextmanager
+def _patiently() -> Iterator[None]:
+    with (
+        mock.patch.object(asking, "TIMEOUT", DEADLINE),
+        mock.patch.object(nats, "LIST_TIMEOUT", DEADLINE / 2),
+        mock.patch.object(rabbitmq, "API_TIMEOUT", DEADLINE / 2),
+        mock.patch.object(redis, "REPLICA_TIMEOUT", DEADLINE / 2),
+    ):
+        yield
+
+
+def usage(service: Any, like: str = "") -> _usage.Usage:
+    with _patiently():
+        return _usage.usage_of(Target.from_dict(service), like)
+
+
+def containers(service: Any) -> tuple[str, list[str]]:
+    with _patiently():
+        return _usage.containers(Target.from_dict(service))
+
+
+def records(folder: Path) -> list[Path]:
+    return sorted(folder.glob("leftovers/*/*"))
+
+
+def run(folder: Path, service: Any, name: str = "set", *, removes: bool = True, **params: Any) -> None:
+    """A short workload with `folder` as its state directory. Unless it `removes`, it ends as if it died before that."""
+
+    async def work() -> None:
+        workload = {name: {"timeout": "20s", **params}}
+        load: Any = load_generator.read(
+            {"workload": workload, "target": service, "directory": str(own), "run": "r"}
+        )
+        if not removes:
+            load._remove = mock.AsyncMock()
+        ending = asyncio.get_running_loop().create_future()
+        running = asyncio.create_task(load.run(ending))
+        await until_async(lambda: load.history._count >= 40 or running.done())
+        ending.set_result("stop")
+        await running
+
+    (own := folder / f"run-{len(list(folder.glob('run-*')))}").mkdir()
+    with (
+        mock.patch.dict(os.environ, {state.OWNER: str(folder)}),
+        mock.patch.multiple(load_generator, LEFTOVERS_TIMEOUT=DEADLINE, PREPARE_TIMEOUT=DEADLINE),
+        mock.patch.object(_leftovers, "TIMEOUT", DEADLINE),
+    ):
+        asyncio.run(work())
+
+
+def assert_removed_by_next_run(
+    folder: Path, service: Any, stored: Callable[[], Collection[Any]], name: str = "set", **params: Any
+) -> None:
+    """`stored` lists what the service has. The next run begins in a later second, which changes some names."""
+    before = set(stored())
+    run(folder, service, name, removes=False, **params)
+    until(lambda: set(stored()) > before)
+    (record,) = records(folder)
+    until(lambda: int(time.time()) > state.read(record)["began"])
+    run(folder, service, name, **params)
+    assert records(folder) == []
+    until(lambda: set(stored()) == before)
