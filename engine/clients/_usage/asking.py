@@ -32,21 +32,16 @@ def ask_nodes(reader: Reader[T]) -> dict[str, T]:
                 refusals.append(refused_by(node, diagnosis(problem).summary))
 
     async def ask_all() -> None:
-        tasks = [asyncio.create_task(ask(node)) for node in reader.service.nodes if not node.absent]
-        for task in asyncio.as_completed(tasks):
-            await task
-            if answers and not reader.needs_all_nodes:
-                return
+        if tasks := [asyncio.create_task(ask(node)) for node in reader.service.nodes if not node.absent]:
+            await asyncio.wait(tasks, timeout=TIMEOUT)
 
-    async def in_time() -> None:
-        await asyncio.wait([asyncio.create_task(ask_all())], timeout=TIMEOUT)
-
-    thread = threading.Thread(target=lambda: asyncio.run(in_time()), name="usage", daemon=True)
+    thread = threading.Thread(target=lambda: asyncio.run(ask_all()), name="usage", daemon=True)
     thread.start()
     thread.join(TIMEOUT + CLOSE_TIMEOUT)
     if refusals and not answers:
         raise refusals[0]
-    return dict(answers)
+    found = dict(answers)  # the thread may still add one
+    return {name: answer for name, answer in found.items() if reader.is_complete(answer)} or found
 
 
 def refused_by(node: Node, why: str) -> Refused:

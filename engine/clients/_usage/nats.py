@@ -62,6 +62,9 @@ class NatsReader(Reader[Facts]):
             if not page.get("streams") or len(streams) >= page["total"]:
                 return streams
 
+    def is_complete(self, answer: Facts) -> bool:
+        return answer.streams is not None
+
     def names(self, answer: Facts) -> Collection[str]:
         return [name for name in answer.streams or () if not name.startswith((OWN, "$"))]
 

@@ -51,6 +51,9 @@ class RabbitmqReader(Reader[Facts]):
             await api.pool.close()
         return Facts(None)
 
+    def is_complete(self, answer: Facts) -> bool:
+        return answer.queues is not None
+
     def _in_vhost(self, facts: Facts) -> dict[str, Json]:
         return {queue["name"]: queue for queue in facts.queues or () if queue["vhost"] == self._vhost}
 

@@ -41,7 +41,6 @@ class Reader(Generic[T]):
     """Finds the usage of one service. `T` is what a node tells."""
 
     noun: ClassVar[str] = ""  # for what `like` names; also the connection's option that names one
-    needs_all_nodes: ClassVar[bool] = False  # otherwise the first answer is enough
 
     def __init__(self, service: Target, like: str) -> None:
         self.service = service
@@ -52,6 +51,10 @@ class Reader(Generic[T]):
     async def read(self, node: Node) -> T:
         """Raises Refused, Failed or WireError. Without this method, no node is asked."""
         raise NotImplementedError
+
+    def is_complete(self, answer: T) -> bool:
+        """An incomplete answer counts only if no node gave a complete one."""
+        return True
 
     def usage(self, answers: Mapping[str, T]) -> Usage:
         """`answers` are by the name of the node, and may be empty. Raises Refused or BadInput."""

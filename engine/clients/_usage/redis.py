@@ -19,8 +19,6 @@ DEFAULTS = "the defaults of redis-py: no WAIT after a write"
 class RedisReader(Reader[list[Info]]):
     """A node tells its INFO. Through a Sentinel, those of the primary and of its replicas are read."""
 
-    needs_all_nodes = True
-
     async def read(self, node: Node) -> list[Info]:
         try:
             own = await _info(node)

@@ -10,6 +10,7 @@ import pytest
 import redis
 
 from engine import inspection, undo
+from engine.clients._usage import Volatile
 from engine.drivers._redis import Servers
 from engine.errors import EngineError, Refused
 from engine.faults.transfer_leader import TransferLeader
@@ -25,6 +26,7 @@ from tests.support.databases.failovers import failover
 from tests.support.databases.logins import ask, service, started
 from tests.support.databases.members import whole_cluster
 from tests.support.harness.deadline import until
+from tests.support.runs.leftovers import assert_removed_by_next_run, usage
 from tests.support.runs.replicas import finished
 from tests.support.runs.sessions import leaders
 
@@ -210,3 +212,22 @@ def test_a_primary_of_a_cluster_hands_its_slots_over(cluster, state):
     until(lambda: inspection.leader(target) == replica.name)
     undo.heal(state, record.id)
     assert undo.is_clean(state, record)
+
+
+def test_without_append_only_files_each_node_of_a_cluster_is_volatile(
+    cluster: list[int], state: Path
+) -> None:
+    what = service("redis", *cluster, password=PASSWORD)
+    assert usage(what).volatile is Volatile.ANY_NODE
+    assert_removed_by_next_run(
+        state, what, lambda: [key for port in cluster for key in say(port, "KEYS", "*")], "rw-register"
+    )
+
+
+def test_the_replicas_behind_a_sentinel_need_an_append_only_file_too(watched: tuple[int, int]) -> None:
+    replica, sentinel = watched
+    what = service("redis", sentinel, sentinel="shop", password=PASSWORD)
+    say(say(replica, "ROLE")[2], "CONFIG", "SET", "appendonly", "yes")
+    assert usage(what).volatile is Volatile.LEADER
+    say(replica, "CONFIG", "SET", "appendonly", "yes")
+    assert usage(what).volatile is Volatile.NONE
