@@ -4,6 +4,8 @@ import shutil
 import sys
 import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Self
 
 from engine import _terminal
@@ -19,6 +21,7 @@ class Status:
         self.remark = ""  # follows the activity and its duration
         self._doing, self._since = doing, time.monotonic()
         self._printed_at = self._since
+        self._is_paused = False
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run, name="status", daemon=True)
 
@@ -36,8 +39,20 @@ class Status:
         if doing and doing != self._doing:
             self._doing, self._since = doing, time.monotonic()
 
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Writes nothing meanwhile, as while a person answers a question."""
+        self._is_paused = True
+        _terminal.erase_last_line()
+        try:
+            yield
+        finally:
+            self._is_paused = False
+
     def _run(self) -> None:
         while not self._ended.wait(INTERVAL):
+            if self._is_paused:
+                continue
             now = time.monotonic()
             line = " · ".join(filter(None, [f"{self._doing} ({now - self._since:.0f} s)", self.remark]))
             if _terminal.can_erase():

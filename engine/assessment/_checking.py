@@ -59,7 +59,7 @@ def last_runs(checks: list[Checked]) -> list[Checked]:
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
     if observation.part:
         return _of_table(observation, observation.part)
-    signs, gaps, history = [], [], [other for other in history if not other.part]
+    signs, gaps, history = [], [], [o for o in history if not (o.part or o.step.writes_data)]
     clear: dict[tuple[tuple[str, ...], tuple[str, ...], bool], list[str]] = {}  # kinds, by scope
     for kind in kinds:
         try:
@@ -141,6 +141,10 @@ def _with_causes(symptom: Sign, signs: list[Sign]) -> Sign:
 
 def _outcomes(kind: str, observation: Observation, history: History) -> list[Outcome]:
     rule = REGISTRY.get(kind)()
+    if observation.step.writes_data:
+        outcome = rule.check_store(observation)
+        is_cut_short = isinstance(outcome, Clear) and observation.result.ending != "finished"
+        return [outcome] if outcome and not is_cut_short else []
     if observation.has(Trait.RAISES_LOAD) and not rule.at_raised_load:
         return []
     if observation.traits & LIFECYCLE and not observation.traits & rule.provoked_by:

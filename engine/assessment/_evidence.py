@@ -30,6 +30,11 @@ STOPPING = ("Stopping container", "PreStopHook")  # how the events of a deleted 
 def explained(finding: Finding, history: Sequence[Observation]) -> Finding:
     """Returns the finding with its evidence, its location and the fix for its library."""
     observation = next(o for o in history if (o.run, o.fault.id) == (finding.run, finding.fault))
+    if observation.step.writes_data:  # no code of the user has run
+        cluster = observation.result.cluster
+        return replace(
+            finding, cause=cluster.explanation if cluster and finding.is_about(About.LOSSES) else ""
+        )
     if not finding.dependency:  # it happened without the fault, so the fault's evidence would mislead
         return finding
     rule = rules.named(finding.kind)

@@ -24,7 +24,7 @@ KINDS = {
     name: Kind(rule.title, rule.harm, rule.chart, rule.fix)
     for name, rule in sorted(rules.REGISTRY, key=lambda member: -member[1].harm)
 }
-QUESTIONS = tuple(questions.in_order())
+QUESTIONS = tuple(name for name, question in questions.in_order().items() if not question.of_cluster)
 OF_NODES = tuple(name for name in QUESTIONS if questions.named(name).of_nodes)
 OF_CALLS = tuple(
     name for name in QUESTIONS if name not in OF_NODES and questions.named(name) not in questions.searches()

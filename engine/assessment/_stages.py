@@ -25,11 +25,14 @@ class Stage(IntEnum):
     NODES_OF_STORE = auto()
     LIFECYCLE_OF_CALLER = auto()
     NODES_ASKED_ALONE = auto()
+    DATA_OF_ENTRY = auto()  # its last questions may destroy the data that journeys need
 
 
 def stage_of(step: Step, scope: Scope) -> Stage:
     dependency, question = scope.known[step.dependency], questions.named(step.asked[0])
     is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
+    if step.writes_data:
+        return Stage.DATA_OF_ENTRY
     if step.key == HELD_CALLS:
         return Stage.HELD_CALLS
     if step.key == EACH_CALL:

@@ -9,6 +9,7 @@ from engine import text
 from engine.assessment import _blind_checks, _broken, _checking, _order, _quick, reading
 from engine.assessment._call_question import continuing
 from engine.assessment._call_question import steps as each_call
+from engine.assessment._cluster import safer_client
 from engine.assessment._coverage import planned, single_calls
 from engine.assessment._coverage.table import Table
 from engine.assessment._proof import clean_runs
@@ -72,6 +73,7 @@ def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) 
         return Action(RUN, pacing.paced(plan.step(CHECK)))
     why = pacing.sentence if pacing.has_changed and action.kind == RUN else action.text
     step = _blind_checks.without_wait(plan, pacing.paced(action.step), record.runs)
+    step = safer_client.with_options(plan, step, record.runs)
     return replace(action, step=_after_backlog(step, record), text=why)
 
 
@@ -118,6 +120,8 @@ def _stuck(record: Record) -> list[str]:
 
 def _upcoming(plan: Plan, record: Record) -> Action:
     """Repeats come after all other faults, since one of these often shows the same."""
+    if (safer := safer_client.next_step(plan, record.runs)) and not record.breaks(safer):
+        return Action(RUN, safer)
     turns = _order.turns(plan.steps, record.timeouts) if plan.widest_first else _order.as_planned(plan.steps)
     for step, among in turns:
         if part := record.open_part(step, among):

@@ -8,6 +8,8 @@ from xml.etree import ElementTree as xml
 
 from engine import text as words
 from engine.assessment import _wording
+from engine.assessment._cluster import words as store_words
+from engine.assessment._cluster.result import PASSED
 from engine.assessment._commands.sarif import sarif as sarif
 from engine.assessment._excerpts import abridged, code_lines, fenced, heading, trace_link
 from engine.assessment._markup import autolink, one_line, plain, section, table, with_code
@@ -68,7 +70,7 @@ def _explanation(finding: Finding) -> list[str]:
 
 def text(report: Report) -> str:
     """All of it, and then the verdict. The matrix is a list, since its cells are too wide for columns."""
-    lines = _conditions(report)
+    lines = [*store_words.lines(report.store), *_conditions(report)]
     lines += ["Matrix"] if report.matrix else []
     width = max(map(len, report.journeys), default=0)
     for service, dependency in report.columns:
@@ -94,8 +96,9 @@ def short_text(report: Report) -> str:
     failing = list(filter(report.fails_on, report.findings))
     worst = _wording.habits([f for f in failing if not f.is_risk] or failing)[:MAX_EXPLAINED]
     explained = [finding for habit in worst for finding in habit]
-    clear = () if report.defects else [each for each in report.kinds if each.state == CLEAR or each.only_with]
-    lines = _conditions(report)
+    is_told = report.defects or (report.store and report.store.has_checked_data)
+    clear = () if is_told else [each for each in report.kinds if each.state == CLEAR or each.only_with]
+    lines = [*store_words.lines(report.store), *_conditions(report)]
     lines += [
         f"{state}: {names}" for state, names in _kinds(replace(report, kinds=tuple(clear)), reasons=False)
     ]
@@ -282,6 +285,7 @@ def markdown(report: Report) -> str:
             "",
             report.headline,
             *(line for condition in _conditions(report) for line in ("", plain(condition))),
+            *section("Failures", _failures(report)),
             *section("Defects", _findings(report.defects)),
             *risks,
             *section("Fixed since the baseline", table(["Kind", "Service"], fixed)),
@@ -303,6 +307,14 @@ def markdown(report: Report) -> str:
         )
         whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
+
+
+def _failures(report: Report) -> list[str]:
+    if not report.store:
+        return []
+    rows = [[with_code(str(cell)) for cell in cells] for _, cells in store_words.cells(report.store)]
+    conditions = store_words.conditions(report.store)
+    return [*table(store_words.COLUMNS, rows), *(["", with_code(conditions)] if conditions else [])]
 
 
 def _gap_rows(report: Report) -> Iterator[list[str]]:
@@ -344,6 +356,9 @@ def junit(report: Report) -> str:
         if cell.impact != UNTESTED and (cell.service, cell.dependency) not in weak:
             measured = ", ".join([_wording.label(cell, report).text, *figures(cell)])
             case(_place(cell.service, cell.dependency), f"journey {cell.journey}", "system-out", [measured])
+    for row, cells in store_words.cells(report.store) if report.store else ():
+        if row.state == PASSED and not row.option:
+            case(report.entry, row.failure, "system-out", [store_words.line(row, cells)])
     for place, why in _gaps(report.not_tested):
         case(place, f"not tested: {words.shorten(why, 80)}", "skipped", [why])
     if report.verdict is Verdict.UNKNOWN:

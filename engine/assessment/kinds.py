@@ -5,8 +5,8 @@ WRONG_ANSWER, BACKGROUND_STOPPED = "wrong-answer", "background-stopped"
 NO_RECONNECT, DUPLICATE_EFFECT, LOST_EFFECT = "no-reconnect", "duplicate-effect", "lost-effect"
 LOST_WRITES, SINGLE_POINT, SLOW_RECOVERY = "lost-writes", "single-point", "slow-recovery"
 BLIND_HEALTH_CHECK, METASTABLE, CRASH = "blind-health-check", "metastable", "crash"
-MISSED_LIMIT, INCONSISTENT_DATA = "missed-limit", "inconsistent-data"  # of ordinary runs; they have no rule
-SILENT_OUTAGE, WRONG_ALERT = "silent-outage", "wrong-alert"  # likewise
+MISSED_LIMIT, INCONSISTENT_DATA = "missed-limit", "inconsistent-data"  # of ordinary runs too
+SILENT_OUTAGE, WRONG_ALERT = "silent-outage", "wrong-alert"  # these have no rule
 
 AVAILABILITY, LATENCY, CALLS, WAIT, MARKS = "availability", "latency", "calls", "wait", "marks"
 CRITICAL, HIGH, MEDIUM, LOW = "critical", "high", "medium", "low"

@@ -27,6 +27,7 @@ def cells(plan: Plan, every: Sequence[Observation]) -> Iterator[Cell]:
         checked
         for checked in _checking.check_all(every)
         if not (checked.observation.part or questions.is_search(checked.observation.step))
+        if not checked.observation.step.writes_data
     ]
     every = [seen for seen in every if not seen.part]
     columns = _columns(plan)

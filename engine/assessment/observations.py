@@ -34,6 +34,7 @@ MIN_FAILED_SHARE = 0.1
 LAST_PART = 1 / 3  # of a fault, in which a journey that has found a way around it no longer fails
 SELDOM = 0.25  # calls for each pass
 LAST_LOOK = 0.25  # seconds before its limit, from which on a fault counts as ended by that
+NO_FAULT = Fault("f0", "", "", (), "clean", "", 0.0)  # stands in where a question has none
 
 
 class Seen(NamedTuple):
@@ -91,7 +92,8 @@ class Observation:
         """`while db was down`."""
         if self.is_deletion:
             return f"when a pod of {self.dependency} was deleted"
-        return questions.named(self.question).circumstance.format(dependency=self.dependency)
+        leader = "a node" if self.plan.store and not self.plan.store.has_leader else "the leader"
+        return questions.named(self.question).circumstance.format(dependency=self.dependency, leader=leader)
 
     @property
     def afterwards(self) -> str:
@@ -154,7 +156,7 @@ class Observation:
     @property
     def needed(self) -> float:
         """The planned seconds of the fault with all its pulses, or fewer where it had its answer sooner."""
-        if self.part:
+        if self.part or self.step.writes_data:
             return 0.0
         limit = units.parse(self._planned["for"], "duration")
         return round(min(limit, self.duration), 1) if "until" in self._planned else limit
@@ -162,6 +164,8 @@ class Observation:
     @property
     def cut_after(self) -> float | None:
         """The fault's limit, if that has ended it."""
+        if self.step.writes_data:  # its rules say themselves whether the fault was long enough
+            return None
         limit = units.parse(self._planned["for"], "duration")
         return limit if self.needed > limit - LAST_LOOK else None
 
@@ -309,6 +313,10 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         plan = _pace.as_run(plan, tried.result)
         step = plan.step(step.key)
     result, spoiled = tried.result, answers(step, tried.result)
+    if step.writes_data:
+        if spoiled and not any(spoiled.values()) and not step.is_repeat:
+            yield Observation(plan, step, tried.run, result, next(iter(result.faults), NO_FAULT), ())
+        return
     if result.traced_arrows:
         yield from _of_table(plan, step, tried) if not any(spoiled.values()) else ()
         return

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._timeouts import steps as held_calls
-from engine.assessment.plan_parts import PART, NotTested, Plan, Step
+from engine.assessment.plan_parts import PART, NotTested, Plan, Step, store_key
 from engine.assessment.questions import REGISTRY, Trait, named
 from engine.errors import BadInput, Problem, suggest
 
@@ -25,10 +25,18 @@ def chosen(
     names = {name: None for one in every for name in (one.service, one.dependency)}
     questions = {word for word in only if word in REGISTRY and word not in names}
     services = {word for word in only if word in names}
-    parts = [_part(steps, word, list(names)) for word in only if word not in questions | services]
+    # The step of a store's question is missing if it can't run now. Its gap then says why.
+    refused = {
+        store_key(gap.service, gap.question): gap for gap in not_tested if named(gap.question).of_cluster
+    }
+    left_out = [refused[word.removesuffix(PART)] for word in only if word.removesuffix(PART) in refused]
+    keys = (
+        word for word in only if word not in questions | services and word.removesuffix(PART) not in refused
+    )
+    parts = [_part(steps, word, list(names)) for word in keys]
 
     def is_named(one: Step | NotTested) -> bool:
-        return not services.isdisjoint((one.service, one.dependency)) or not (services or parts)
+        return not services.isdisjoint((one.service, one.dependency)) or not (services or parts or left_out)
 
     def asked(step: Step) -> set[str]:
         wholes = [part for part in parts if part.whole == step.key]
@@ -53,7 +61,7 @@ def chosen(
         tuple(
             one
             for one in not_tested
-            if is_named(one) and one.question in ("", *(questions or REGISTRY.names()))
+            if one in left_out or (is_named(one) and one.question in ("", *(questions or REGISTRY.names())))
         ),
     )
 

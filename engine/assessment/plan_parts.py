@@ -25,6 +25,9 @@ HELD_CALLS = "(timeouts)"  # the key of the step that holds one call of each arr
 OF_ALL_ARROWS = (EACH_CALL, HELD_CALLS)
 # What a page can offer for a fault that was not tested
 CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
+SAFER_CLIENT = " with a safer client"  # ends the key of a step that repeats a loss with other client options
+TEST_DATA = "The test data has its own prefix, and is removed afterwards."
+DATA_LOSS = "Data that was there before can be lost for good."
 MEMORY_LOST = "Data that is only in their memory is lost."
 
 
@@ -39,6 +42,11 @@ def _ending(kind: str) -> str:
     if needs & {Kill, Evict}:
         return "kills"
     return "restarts" if needs & {Restart, Wrap} else ""
+
+
+def store_key(service: str, question: str) -> str:
+    """The key of the step that asks one question of a store."""
+    return f"{service} ({question})"
 
 
 def active_limit(fault: Json) -> float:
@@ -92,6 +100,14 @@ class Options(JsonObject):
     budget: Annotated[float, "with `known`: seconds for faults on the calls that have not changed"] = 0.0
     has_baseline: Annotated[bool, "whether a baseline may accept the defects that are found"] = False
     verifies: Annotated[Verified | None, "a finding that depends on timing"] = None
+    allow_data_loss: Annotated[bool, "also ask a store the questions that can destroy its existing data"] = (
+        False
+    )
+    like: Annotated[str, "an existing topic, stream, queue or index whose settings the test data gets"] = ""
+    test_data: Annotated[bool, "false to write nothing to a store, which leaves only its health checks"] = (
+        True
+    )
+    max_lost_writes: Annotated[int, "that the objective of a store allows in one failure"] = 0
 
 
 @dataclass(frozen=True)
@@ -116,6 +132,18 @@ class Step(JsonObject):
     ] = 0.0
     only_after: Annotated[tuple[str, ...], "for a repair, the steps that it may follow; empty for all"] = ()
     deletes_pods_of: Annotated[tuple[str, ...], "services whose pods a kill can only delete gracefully"] = ()
+    writes_data: Annotated[bool, "whether a workload writes test data to its service"] = False
+    may_lose_data: Annotated[bool, "whether it can destroy data that was there before"] = False
+
+    @property
+    def is_repeat(self) -> bool:
+        """Whether it repeats a loss with other client options."""
+        return self.writes_data and self.key.endswith(SAFER_CLIENT)
+
+    @property
+    def repeats(self) -> str:
+        """The key of the step whose loss it repeats."""
+        return self.key.removesuffix(SAFER_CLIENT)
 
     def question(self, fault: str) -> str:
         """What the fault with this id asks; "" for none. Each pulse of a fault, such as f0.2, asks the same."""
@@ -134,10 +162,12 @@ class Step(JsonObject):
 
     def only(self, questions: Collection[str]) -> "Step":
         """The part of the step that asks these questions. Its faults are numbered anew."""
+        if all(question in questions for question in self.asked):
+            return self
+        if not self.document["faults"]:
+            return replace(self, questions={})
         asked = zip(self.questions.values(), self.document["faults"], strict=True)
         kept = [(question, fault) for question, fault in asked if question in questions]
-        if len(kept) == len(self.questions):
-            return self
         dropped = (fault for fault in self.document["faults"] if all(fault is not own for _, own in kept))
         return replace(
             self,
@@ -208,6 +238,10 @@ class Step(JsonObject):
             sentences.append(MEMORY_LOST)
         for _, warning, service in self.data_warnings:
             sentences.append(f"{capitalize(warning.action)} {service}. {warning.consequence}")
+        if self.writes_data:
+            sentences.append(f"Writes test data to {self.service}.")
+        if self.may_lose_data:
+            sentences.append(DATA_LOSS)
         return replace(self, warning=" ".join(sentences))
 
 
@@ -258,6 +292,15 @@ class Journey(JsonObject):
 
 
 @dataclass(frozen=True)
+class StoreSetup(JsonObject):
+    """How the entry service is tested if it is a store or a cluster."""
+
+    client: Annotated[str, "the options of the workload's clients, in words"] = ""
+    has_leader: bool = False
+    max_lost_writes: Annotated[int, "that its objective allows in one failure"] = 0
+
+
+@dataclass(frozen=True)
 class FullPlan(JsonObject):
     """The plan from which a quick assessment or a selection was taken. None of it runs unless a person continues."""
 
@@ -301,12 +344,20 @@ class Plan(JsonObject):
         False
     )
     verifies: Annotated[Verified | None, "its step is repeated until luck is ruled out"] = None
+    store: Annotated[StoreSetup | None, "null unless a workload can run on this type of entry service"] = None
+
+    @property
+    def is_only_of_store(self) -> bool:
+        """Whether all steps run under a workload on the entry service."""
+        return bool(self.steps) and all(step.writes_data for step in self.steps)
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""
         steps = {step.key: step for step in (*self.steps, *self.repairs)}
         if key in steps:
             return steps[key]
+        if (lossy := steps.get(key.removesuffix(SAFER_CLIENT))) and lossy.writes_data:
+            return replace(lossy, key=key, title=f"{lossy.title}, with a safer client")
         whole, _, questions = key.rpartition(PART)
         for step in self.steps:
             if (

@@ -9,6 +9,7 @@ from functools import partial
 
 from engine.assessment import _quick, _seen_calls, _stages, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
+from engine.assessment._cluster import planning as of_store
 from engine.assessment._commands import changes, estimates
 from engine.assessment._proof import situations
 from engine.assessment._timeouts import steps as held_calls
@@ -89,19 +90,20 @@ def plan(
     scope = Scope(entry, services, journeys, {name for _, name in sockets})
     planner = _Planner(scope, options, allow, rehearse, sockets)
     repairs = partial(planner.repairs, has_restarts=options.restart or offers_restarts)
-    for service in scope.services:
-        planner.add_calls_to(service)
-        planner.add_nodes_of(service)
-    for name in filter(_fails_single_calls, questions.in_order()):
-        planner.add_each_call(name)
-    for name in filter(_holds_one_call, questions.in_order()):
-        planner.add_held_calls(name)
+    store = planner.add_store()
+    is_alone = not scope.journeys and of_store.replaces_other_steps(store, options.only)
+    if is_alone and entry.kind not in SPEAKS_HTTP:  # such a store calls only what elects its leader
+        planner.not_tested += [of_store.of_coordinator(entry, name) for name in entry.depends_on]
+        calls = ()
+    else:
+        planner.add_application(has_entry_nodes=not is_alone)
     steps = sorted(planner.steps, key=lambda step: _stages.stage_of(step, scope))
     steps += [
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
     ]
     unlisted = list(_seen_calls.unlisted(calls, scope))
-    gaps = [*unlisted, *_lacking(scope, has_calls=bool(unlisted)), *planner.not_tested]
+    lacking = [] if store and not scope.journeys else _lacking(scope, has_calls=bool(unlisted))
+    gaps = [*unlisted, *lacking, *planner.not_tested]
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
     fallbacks: tuple[str, ...] = ()
     if options.known:
@@ -111,7 +113,10 @@ def plan(
         steps, gaps = list(chosen), list(not_tested)
         chosen, not_tested = _quick.chosen(chosen, not_tested)
     if options.verifies and (burst := situations.named(options.verifies.situation).burst):
-        chosen = tuple(replace(step, document=step.document | {"burst": burst}) for step in chosen)
+        chosen = tuple(
+            step if step.writes_data else replace(step, document=step.document | {"burst": burst})
+            for step in chosen
+        )
     full = tuple(step for step in steps if not questions.is_search(step) or step in chosen)
     return Plan(
         entry.name,
@@ -148,6 +153,7 @@ def plan(
         has_baseline=options.has_baseline,
         verifies=options.verifies,
         refused_restarts=planner.refused_restarts(chosen),
+        store=store.tested if store else None,
     )
 
 
@@ -208,10 +214,37 @@ class _Planner:
         self.not_tested: list[NotTested] = []
         self._scope, self._options, self._allow, self._rehearse = scope, options, allow, rehearse
         self.failovers = _failovers(scope.services, live=rehearse)
-        self._of_calls = [name for name, question in questions.in_order().items() if not question.of_nodes]
-        self._of_nodes = [name for name, question in questions.in_order().items() if question.of_nodes]
+        usual = {name: question for name, question in questions.in_order().items() if not question.of_cluster}
+        self._of_calls = [name for name, question in usual.items() if not question.of_nodes]
+        self._of_nodes = [name for name, question in usual.items() if question.of_nodes]
+        self._leaderless = {s.name for s in scope.services if rehearse and failover.is_leaderless(s)}
+        self._store_check: Step | None = None
         self._refusals: dict[tuple[str, str, str], EngineError | None] = {}
         self._restarts: dict[str, Step | NotTested] = {}  # by caller
+
+    def add_store(self) -> of_store.StorePlan | None:
+        """Adds the questions about the data of the entry service, if that is a store."""
+        entry = self._scope.entry
+        if store := of_store.plan(entry, self._options, self._possible_on_store, live=self._rehearse):
+            self.steps += store.steps
+            self.not_tested += [_why(entry.name, entry.name, *refusal) for refusal in store.refusals.items()]
+            self._store_check = store.check
+        return store
+
+    def _possible_on_store(self, store: Target, scenarios: Sequence[Scenario]) -> Scenario:
+        if not any(scenarios):  # without a fault, nothing else would ask for permission
+            self._allow(self._document(store))
+        return self._first_possible(store, scenarios, of_calls=False)
+
+    def add_application(self, *, has_entry_nodes: bool) -> None:
+        for service in self._scope.services:
+            self.add_calls_to(service)
+            if has_entry_nodes or service is not self._scope.entry:
+                self.add_nodes_of(service)
+        for name in filter(_fails_single_calls, questions.in_order()):
+            self.add_each_call(name)
+        for name in filter(_holds_one_call, questions.in_order()):
+            self.add_held_calls(name)
 
     def add_calls_to(self, dependency: Target) -> None:
         """A step for each caller. What can't be done to the calls of one is done to the dependency, for all."""
@@ -260,6 +293,7 @@ class _Planner:
             is_called_directly=scope.is_called_directly(service),
             journeys=scope.played,
             is_live=self._rehearse,
+            is_leaderless=service.name in self._leaderless,
         )
         scenarios = questions.named(question).scenarios(subject)
         of_calls = question in self._of_calls
@@ -453,6 +487,8 @@ class _Planner:
     def repairs(self, steps: Sequence[Step], *, has_restarts: bool) -> list[Step]:
         """The check, and where that is allowed a restart of each caller. It needs no more than a running process."""
         scope, name = self._scope, self._scope.entry.name
+        if self._store_check and steps and all(step.writes_data for step in steps):
+            return [self._store_check]
         callers = self._callers(steps)
         check = {**scope.document(f"Check {name}", scope.entry, [], callers), "baseline": "1s"}
         found = [Step(CHECK, name, name, {}, check, START_AND_END + 3, check["name"])]

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from engine import text
 from engine._causes import Cause, Reason
+from engine.assessment._cluster import measured
 from engine.assessment._stopped import first_stop, left_waiting
 from engine.assessment.plan_parts import HELD_CALLS, Step
 from engine.judge._traffic import host_bans
@@ -26,6 +27,9 @@ _FOR_JOURNEY = {
 
 def answers(step: Step, result: Result) -> dict[str, str]:
     """For each question whose fault was injected: "" if it has its answer, or else why not, as a sentence."""
+    if step.writes_data:
+        has_begun = result.started and (result.faults or not step.document["faults"])
+        return dict.fromkeys(step.asked, _why_unchecked(result)) if has_begun else {}
     faults: dict[str, list[Fault]] = {}
     for fault in result.faults:
         if question := step.question(fault.id):
@@ -38,6 +42,19 @@ def answers(step: Step, result: Result) -> dict[str, str]:
         cut = (f for f in result.faults if f.untested_cause == Cause.CUT_SHORT and not f.ended_by_restart)
         return dict.fromkeys(faults, next(map(_why_untested, cut), ""))
     return {question: _why_spoiled(step, pulses, result) for question, pulses in faults.items()}
+
+
+def _why_unchecked(result: Result) -> str:
+    """Of a run under a workload. Neither a busy host nor an early end excuses a lost write."""
+    if measured.lost(result):
+        return ""
+    if result.ending != "finished":
+        return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
+    if measured.why_not_recovered(result):
+        return ""
+    if untested := next((fault.untested for fault in result.faults if fault.untested), ""):
+        return f"The fault did not work as planned: {untested}."
+    return "The data could not be read at the end." if measured.lost(result) is None else ""
 
 
 def _why_spoiled(step: Step, pulses: Sequence[Fault], result: Result) -> str:

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from engine.assessment import _checking, _evidence, _wording, matrix, observations, reading, rules
 from engine.assessment._call_question import continuing
+from engine.assessment._cluster import table as store_table
 from engine.assessment._coverage import building, kind_states
 from engine.assessment._proof import clean_runs
 from engine.assessment.course_record import Record
@@ -41,6 +42,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             coverage_table=coverage.rows,
             budget=plan.budget,
             clean_runs=clean_runs.of(every.checks),
+            store=store_table.of(plan, record, coverage, findings),
         )
     )
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Annotated, Any, Self
 
 from engine.assessment import _key_suffixes, _old_formats, kinds, questions, rules
+from engine.assessment._cluster.result import StoreReport
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, NotTested
 from engine.json_object import JsonObject
 from engine.judge._call_table import traced_calls
@@ -94,6 +95,7 @@ class Finding(JsonObject):
         "Empty if it does not depend on timing; null if unknown",
     ] = None
     is_between: Annotated[bool, "whether the cause may lie anywhere from `service` to `dependency`"] = False
+    may_lose_data: Annotated[bool, "whether its step can destroy existing data, and so needs consent"] = False
 
     @classmethod
     def from_dict(cls, data: Mapping[str, Any]) -> Self:
@@ -342,6 +344,7 @@ class Report(JsonObject):
     ] = ()
     budget: Annotated[float | None, "with --changed: the seconds planned for unchanged calls, at most"] = None
     clean_runs: Annotated[tuple[CleanRun, ...], "a finding with a `situation` needs enough of these"] = ()
+    store: Annotated[StoreReport | None, "null unless the entry service is a store or a cluster"] = None
 
     @property
     def coverage(self) -> str:

@@ -64,6 +64,7 @@ def finding(
         journeys=tuple(journey.name for journey in journeys),
         runs=(seen.run,),
         fault_duration=seen.needed,
+        may_lose_data=seen.step.may_lose_data,
     )
 
 
@@ -73,7 +74,7 @@ def worst_first(journeys: Sequence[Seen]) -> list[Seen]:
 
 def circumstance(question: str, dependency: str) -> str:
     """`while db was down`."""
-    return questions.named(question).circumstance.format(dependency=dependency)
+    return questions.named(question).circumstance.format(dependency=dependency, leader="the leader")
 
 
 def named(journeys: Sequence[Seen]) -> str:

@@ -26,6 +26,8 @@ NOUNS = {
     "timeouts": "timeouts",
     "call": "calls",
     "calls": "calls",
+    "write": "writes",
+    "writes": "writes",
 }
 MAX_COUNT = 1_000_000
 _TIME = re.compile(r"(at most )?((?:[0-9.]+ ?(?:ms|s|min|m|h|d) ?)+)")
@@ -48,6 +50,7 @@ class Until:
     good_passes: int = 0  # the latest passes of each journey, which all succeeded
     healthy: bool = False  # the latest checks of the target have passed; `at most` waits for that too
     looked_up: bool = False  # the caller has looked up the name that the fault has moved
+    writes: int = 0  # of the workload, which nodes without the fault have acknowledged
 
     @classmethod
     @lru_cache(256)  # a plan reads the same few texts for each of its faults
@@ -64,7 +67,8 @@ class Until:
                 until = replace(until, at_most=seconds) if time[1] else replace(until, seconds=seconds)
             else:
                 raise ValueError(
-                    f"{part!r} is not a condition. Use 2s, 5 calls, 10 passes, 3 timeouts, {', '.join(WORDS)}, at most 10s."
+                    f"{part!r} is not a condition. Use 2s, 5 calls, 10 passes, 3 timeouts, 20 writes, "
+                    f"{', '.join(WORDS)}, at most 10s."
                 )
         return until
 
@@ -75,6 +79,7 @@ class Until:
             self.passes and f"{self.passes} {'pass' if self.passes == 1 else 'passes'}",
             self.good_passes and f"{self.good_passes} good {'pass' if self.good_passes == 1 else 'passes'}",
             self.timeouts and count(self.timeouts, "timeout").replace(",", ""),
+            self.writes and count(self.writes, "write").replace(",", ""),
             *(word for word, name in WORDS.items() if getattr(self, name)),
             self.at_most and f"at most {units.show(self.at_most, 'duration')}",
         ]

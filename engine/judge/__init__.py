@@ -27,6 +27,7 @@ from engine.judge import (
     probe_recovery,
     result,
     untested,
+    workload_recovery,
 )
 from engine.judge._doubts import Doubts, hidden_failure
 from engine.judge._measurements import measurements
@@ -352,7 +353,7 @@ def _checks(run: Recording) -> tuple[list[Judgement], result.Operations | None]:
     if gone := run.dataset.get("gone"):
         total = operations.acknowledged
         operations = replace(operations, gone=gone, read_back=0, lost=total, checked=total)
-    return checks, operations
+    return checks, replace(operations, write_latency=workload_recovery.usual_write_latency(run))
 
 
 def _convergence(run: Recording) -> result.Convergence | None:

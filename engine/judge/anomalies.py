@@ -10,6 +10,7 @@ from engine.checkers._anomalies import anomaly as anomaly
 
 NO_ORDER = ("not linearizable", "not sequentially consistent")
 STALE_READ = "stale read"
+_STALE_KINDS = ("stale", "read your writes", "monotonic reads", "resurrected", "fallen")
 EDGES = {
     "ww": "overwrites",
     "wr": "is read by",
@@ -37,6 +38,10 @@ def short_name(finding: Mapping[str, Any]) -> str:
         return _wrong_read(finding.get("operations", ()))
     title = anomaly(kind).title
     return title[:1].lower() + title[1:]
+
+
+def is_stale_read(finding: Mapping[str, Any]) -> bool:
+    return finding["kind"] in _STALE_KINDS or short_name(finding) == STALE_READ
 
 
 def _last_read(operations: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:

@@ -444,6 +444,7 @@ class Operations(JsonObject):
         int | None, "acknowledged writes whose loss would show, since nothing overwrote them; null if unknown"
     ] = None
     gone: Annotated[str, "`stream`, `table` or the like, if that no longer existed at the end"] = ""
+    write_latency: Annotated[float | None, "the median of acknowledged writes before the first fault"] = None
 
     @property
     def overwritten(self) -> int:

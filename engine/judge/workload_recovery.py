@@ -1,10 +1,13 @@
 """The workload of a recorded run: whether it worked before the faults, and works again after them."""
 
+import numpy as np
+
 from engine import text
 from engine.clock import NS
 from engine.judge.expectations import NOT_RECOVERED
 from engine.judge.recording import Recording
 from engine.judge.workload_flow import ENOUGH, longest_pause
+from engine.samples import WRITE, Outcome
 from engine.verdict import Judgement, Verdict
 
 WORKS, RECOVERED, PAUSED, REMOVED = "workload works", "workload recovered", "writes resume", "test data"
@@ -47,6 +50,14 @@ def _recovered(run: Recording, kind: str) -> Judgement:
     failed = f"{int((~last.good).sum()):,} of the last {len(last.good):,} failed"
     why = f"{text.capitalize(kind)} not recovered: {failed if len(last.good) else 'no answer'}"
     return Judgement(RECOVERED, Verdict.VIOLATED, why, expected, NOT_RECOVERED)
+
+
+def usual_write_latency(run: Recording) -> float | None:
+    """The median of the writes that were acknowledged before the first fault, in seconds."""
+    ops = run.operation_samples
+    writes = ops[(ops["node"] >= WRITE) & (ops["status"] == Outcome.OK)]
+    before = writes["latency"][writes["scheduled"] + writes["latency"] < run.first_injection]
+    return round(float(np.median(before)) / NS, 6) if len(before) else None
 
 
 def write_pause(run: Recording) -> float | None:

@@ -142,6 +142,7 @@ class Kind:
     launched: ClassVar[tuple[str, ...]] = ()  # arguments of a server that only its own launcher can start
     roles: ClassVar[str] = ""  # names a subclass of `engine.drivers.Roles`, which finds a promoted follower
     leader_remedy: ClassVar[str] = ""  # how to reveal a leader that is not found, as the start of a sentence
+    may_lack_leader: ClassVar[bool] = False  # in some of its setups, all nodes take writes
     stays_leader: ClassVar[bool] = False  # nothing demotes a former leader that is started again
     coordinated: ClassVar[bool] = False  # something beside the nodes, such as etcd, may decide on the leader
     coordinator: ClassVar[str] = ""  # what plans and reports call that

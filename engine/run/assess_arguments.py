@@ -8,8 +8,20 @@ def add_arguments(parser: Any) -> None:
     add = parser.add_argument
     add(
         "file",
-        metavar="FILE_OR_SERVICE",
-        help="a file with targets, journeys and target; or a service of the dashboard",
+        metavar="URL_FILE_OR_SERVICE",
+        help="the URL of a database or broker; a file with targets, journeys and target; or a service of the dashboard",
+    )
+    add("--yes", action="store_true", help="with a URL: start without asking")
+    add(
+        "--allow-data-loss",
+        action="store_true",
+        help="also test the failures of a store that can destroy its existing data",
+    )
+    add(
+        "--like",
+        default="",
+        metavar="NAME",
+        help="give the test data the replication settings of this topic, stream, queue or index",
     )
     add("--json", type=Path, metavar="OUT", help="write the findings and the matrix to this file")
     add("--junit", type=Path, metavar="OUT", help="write them as JUnit XML")

@@ -15,6 +15,7 @@ from engine import _terminal, text, units
 from engine import state as files
 from engine._terminal import status as status_line
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment._cluster import planning as of_store
 from engine.assessment._commands import changes, live_progress, sarif, verification
 from engine.assessment.plan_parts import CHECK, FINDINGS, Known
 from engine.assessment.plan_scope import Scope
@@ -25,6 +26,7 @@ from engine.events import Event
 from engine.host._processes import host_snapshot
 from engine.inspection._dependencies import call_learning, call_traffic
 from engine.judge.result import Result, not_started
+from engine.run import _assess_url
 from engine.run.assess_aborts import refuse_unknown_journeys
 from engine.run.assess_arguments import add_arguments as add_arguments
 from engine.run.assess_file import Described, Journal, prepared, start_commands
@@ -67,6 +69,10 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
         arguments.restart,
         quick=getattr(arguments, "quick", False),
     )
+    # A command that is repeated with --resume may keep these.
+    of_store = {
+        name: getattr(arguments, name, getattr(options, name)) for name in ("allow_data_loss", "like")
+    }
     if arguments.resume and (arguments.dry_run or options != Options()):
         why = (
             "This option continues the earlier plan unchanged. "
@@ -87,6 +93,7 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
         known=_known(arguments, options),
         budget=_budget(arguments),
         has_baseline=bool(getattr(arguments, "baseline", None)),
+        **of_store,
     )
 
 
@@ -165,19 +172,22 @@ def print_ending(arguments: Any, *, is_done: bool) -> None:
         print(f"The assessment is not finished. Add --resume to continue it{without}.", file=sys.stderr)
     elif not is_verbose(arguments):
         state = getattr(arguments, "state", None)
-        words = [arguments.file, *(["--state", state] if state and state != files.root() else [])]
+        words = [
+            _assess_url.shown(arguments.file),
+            *(["--state", state] if state and state != files.root() else []),
+        ]
         print(
             f"Evidence, matrix and calls: chaosboard assess {shlex.join(map(str, words))} --resume --verbose"
         )
 
 
-def _latest(state: Path, file: Path) -> Report:
-    with closing(Journal(state, file)) as journal:
+def _latest(state: Path, file: Path, name: str) -> Report:
+    with closing(Journal(state, file, name=name)) as journal:
         try:
             return reporting.report(journal.resume(), journal.tries)
         except Refused:
             remedy = "Assess it first, or add --baseline with the --json of an earlier assessment."
-            raise Refused(f"Can't verify: {file} has not been assessed here.", remedy) from None
+            raise Refused(f"Can't verify: {name} has not been assessed here.", remedy) from None
 
 
 def _write(report: Report, arguments: Any) -> None:
@@ -189,19 +199,24 @@ def _write(report: Report, arguments: Any) -> None:
 
 
 def assess(arguments: Any) -> int:
-    file, state = Path(arguments.file), arguments.state.absolute()
-    described, old, wait = Described.read(file), read_baseline(arguments), wait_of(arguments)
+    state, name = arguments.state.absolute(), _assess_url.shown(arguments.file)
+    url = arguments.file if _assess_url.is_url(arguments.file) else ""
+    file = _assess_url.file_of(url, state) if url else Path(arguments.file)
+    document = _assess_url.document(url, file, is_resumed=arguments.resume) if url else None
+    described = Described.of_document(document, {}) if document else Described.read(file)
+    old, wait = read_baseline(arguments), wait_of(arguments)
     options, verbose = options_of(arguments, described.fail_on), is_verbose(arguments)
     if key := getattr(arguments, "verify", None):
-        verified = verification.finding_of(key, old or _latest(state, file))
-        options = replace(verification.options_for(verified), restart=options.restart)
+        verified = verification.finding_of(key, old or _latest(state, file, name))
+        options = verification.options_for(verified, options)
+    options = replace(options, max_lost_writes=described.file.expect.lost_writes or 0)
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING), prepared(described.services, links_only=True):
             print_plan(_plan(described, options, is_dry=True), _backends.lines(described.services))
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as when a build is canceled
     with (
-        closing(Journal(state, file, apart=bool(key))) as journal,
+        closing(Journal(state, file, apart=bool(key), name=name)) as journal,
         status_line.Status("Starting the services") as line,
         prepared(described.services, links_only=False),
     ):
@@ -216,8 +231,15 @@ def assess(arguments: Any) -> int:
                 )
         else:
             line.begin(live_progress.PLANNING)
-            journal.begin(plan := _plan(described, options, writes=not files.halted(state)))
-            (print_plan if verbose else print_short_plan)(plan, _backends.lines(described.services))
+            plan = _plan(described, options, writes=not files.halted(state))
+            if key:
+                verification.refuse_left_out(verified, plan)
+            (print_plan if verbose or url else print_short_plan)(plan, _backends.lines(described.services))
+            if document:
+                with line.paused():
+                    _assess_url.confirm(plan, is_confirmed=arguments.yes)
+                files.write(file, document)
+            journal.begin(plan)
         is_done, live = False, live_progress.LiveProgress(plan, line, old)
         with suppress(KeyboardInterrupt):
             is_done = _drive(plan, journal, described, state, wait, verbose, live)
@@ -244,6 +266,11 @@ def _plan(described: Described, options: Options, *, is_dry: bool = False, write
     is_up = not (is_dry and any(node.control_params.get("command") for node in nodes))
     planned = partial(planning.plan, entry, described.services, described.journeys, options, rehearse=is_up)
     first = cache(planned)
+    if (
+        entry.kind != "http" and of_store.is_store(entry) and not first().journeys
+    ):  # no journey causes calls to watch
+        refuse_unknown_journeys(described.file, first())
+        return first()
     with call_learning.watching(entry, described.services, first=first) as watch:
         refuse_unknown_journeys(described.file, first())
         scope = Scope(entry, described.services, described.journeys)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from engine import drivers, experiment
 from engine import state as files
@@ -53,6 +54,11 @@ class Described:
             raise BadInput([Problem(str(file), f"Must be a mapping with `targets`, not {shape(data)}.")])
         if not data.get("targets"):
             raise BadInput([Problem("targets", "Describe the entry service and its dependencies.")])
+        return cls.of_document(data, lines)
+
+    @classmethod
+    def of_document(cls, data: Mapping[str, Any], lines: Mapping[str, int]) -> "Described":
+        """`lines` has the line of each key in its file. Raises BadInput."""
         data = dict(data)
         if (fail_on := data.pop("fail_on", FINDINGS)) not in FAIL_ON:
             raise BadInput([Problem("fail_on", f"Use {' or '.join(FAIL_ON)}.", lines.get("fail_on"))])
@@ -60,6 +66,8 @@ class Described:
         probes = {} if is_guarded else {"steady_state": [{"probe": "tcp"}]}
         found = sizes.accept({"name": "Assessment", **probes, **data}, lines)
         used = (*KEYS, "steady_state") if is_guarded else KEYS
+        if list(data.get("expect") or ()) == ["lost_writes"]:  # the objective of a store
+            used = (*used, "expect")
         if unused := [f"`{key}`" for key in data if key not in used]:
             print(
                 f"note: An assessment plans its own experiments, and ignores {join(unused)}.", file=sys.stderr
@@ -138,13 +146,14 @@ class Journal:
     One that is `apart`, as for a verification, leaves the latest assessment as it is.
     """
 
-    def __init__(self, state: Path, file: Path, *, apart: bool = False) -> None:
-        self._file = file
+    def __init__(self, state: Path, file: Path, *, apart: bool = False, name: str = "") -> None:
+        """`name` is what messages call the file."""
+        self._file = name or file
         self._folder = state / "assessments" / hashlib.sha256(bytes(file.resolve())).hexdigest()[:16]
         self._folder.mkdir(parents=True, exist_ok=True)
         lock = files.lock(self._folder / "lock", "assess")
         if isinstance(lock, str):
-            raise Refused(f"{file} is already being assessed.", "Wait until that assessment ends.")
+            raise Refused(f"{self._file} is already being assessed.", "Wait until that assessment ends.")
         self._lock = lock
         if apart:
             self._folder /= "apart"

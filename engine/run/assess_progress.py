@@ -23,15 +23,21 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     print(_heading(plan), *backends, *_wording.budget_lines(plan.budget), sep="\n")
     if plan.journeys:
         print(f"Journeys: {', '.join(journey.name for journey in plan.journeys)}")
+    if plan.store and plan.store.client:
+        print(f"The test data is written with {plan.store.client}.")
     width = max((len(step.key) for step in plan.steps), default=0)
     for number, step in enumerate(plan.steps, 1):
-        print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {', '.join(step.asked)}")
+        print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {_asks(step)}")
     if warnings := _wording.warnings_of(plan.steps):
         print("Warnings", *(f"  {warning}" for warning in warnings), sep="\n")
     _print_restarts(plan)
     if plan.not_tested:
         print("Not tested", *_wording.gap_lines(plan.not_tested), sep="\n")
     print(flush=True)
+
+
+def _asks(step: Step) -> str:
+    return step.title if step.writes_data else ", ".join(step.asked)
 
 
 def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
@@ -47,7 +53,7 @@ def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
 
 
 def _heading(plan: Plan) -> str:
-    faults = sum(len(step.questions) for step in plan.steps)
+    faults = sum(len(step.document["faults"]) for step in plan.steps)
     size = f"{text.count(len(plan.steps), 'step')} with {text.count(faults, 'fault')}"
     return f"Assessment of {plan.entry}: {size}, {estimates.in_words(plan.steps, plan.time_limit)}"
 
@@ -125,6 +131,8 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
     result = one.result
     if not verbose and (result.started or step.key == CHECK):  # the next line says what a failed check means
         return
+    if step.writes_data and step.questions and result.started:
+        return  # `LiveProgress` prints its row
     if not result.started or not step.questions:
         print(f"{'':>12}{result.ending_reason or result.headline}", flush=True)
         return

@@ -22,6 +22,7 @@ from engine.run.window import FaultWindow
 from engine.samples import LineTail, Samples, Status, Tail
 
 LOOK_INTERVAL = NS // 4
+IN_FLIGHT = NS  # after an injection, writes may be acknowledged until the nodes notice the fault
 QUIET = 10.0  # seconds for which a fault waits for its first hit, and for timeouts while no call waits
 UNUSED = 40.0  # seconds without any call after which a fault with `at most` no longer waits for one
 UNHARMED = 3.0  # seconds of good passes which show that a caller does without its dead connections
@@ -84,6 +85,7 @@ class UntilWatch:
             and (not until.looked_up or self._has_looked_up())
             and (not until.steady or self._is_steady())
             and (not until.new_leader or self._has_new_leader())
+            and (not until.writes or self._writes_since(self._began + IN_FLIGHT) >= until.writes)
         )
 
     def _can_hit_no_more(self) -> bool:
@@ -221,11 +223,17 @@ class UntilWatch:
         if self._metrics.experiment.workload is None:
             return True
         self._elected_at = self._elected_at or now_ns()
+        return self._writes_since(self._elected_at) > 0
+
+    def _writes_since(self, since: int) -> int:
+        """Counts the writes that nodes without the fault have acknowledged."""
+        if self._metrics.experiment.workload is None:
+            return 0
         ops = samples.load(self._directory / "ops.bin")
         former = [n for n, node in enumerate(self._metrics.target.nodes, 1) if node.name in self._former]
         writes = ops[(ops["node"] >= samples.WRITE) & (ops["status"] == samples.Outcome.OK)]
         writes = writes[~np.isin(writes["probe"], former)]
-        return bool((writes["scheduled"] + writes["latency"] > self._elected_at).any())
+        return int((writes["scheduled"] + writes["latency"] > since).sum())
 
     def _leaders(self) -> set[str]:
         lines = LineTail(self._directory / "leaders.jsonl").read()

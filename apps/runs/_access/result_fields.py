@@ -48,7 +48,9 @@ TABLE: Table = {
     result.AnswersWhileGone: Fields("node fault answers"),
     result.Versions: Fields("chaosboard python kernel machine target"),
     setting_result.SettingValue: Fields("service", visible="name value nodes"),
-    result.Operations: Fields("attempted acknowledged failed unknown read_back lost checked gone"),
+    result.Operations: Fields(
+        "attempted acknowledged failed unknown read_back lost checked gone write_latency"
+    ),
     cluster_result.Cluster: Fields(
         "nodes leader pause takeovers failover_timeout failover_setting failed_writes lost_on replicas "
         "reads stale_for stale_on read_nodes write_nodes unused_nodes explanation"

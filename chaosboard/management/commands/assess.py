@@ -6,7 +6,6 @@ import sys
 import traceback
 from argparse import Namespace
 from contextlib import suppress
-from dataclasses import replace
 from time import monotonic, sleep
 from typing import Any
 
@@ -73,7 +72,7 @@ def _assess(arguments: Namespace) -> int:
     options, verbose = assess_command.options_of(arguments), assess_command.is_verbose(arguments)
     verified, row = _to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
     if verified:
-        options = replace(verification.options_for(verified), restart=options.restart)
+        options = verification.options_for(verified, options)
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING):
             _print_plan(services.preview(target, options, by=by), verbose=True)

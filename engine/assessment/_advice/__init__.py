@@ -2,7 +2,13 @@
 
 from engine.assessment._advice.advice import Advice, Change
 from engine.assessment._advice.balancers import skipping_balancer
-from engine.assessment._advice.causes import for_anomaly, for_loss, for_slow_failover, has_failed_over
+from engine.assessment._advice.causes import (
+    cause_of_loss,
+    for_anomaly,
+    for_loss,
+    for_slow_failover,
+    has_failed_over,
+)
 from engine.assessment._advice.choice import USUAL, Store
 
 __all__ = [
@@ -10,6 +16,7 @@ __all__ = [
     "Advice",
     "Change",
     "Store",
+    "cause_of_loss",
     "for_anomaly",
     "for_loss",
     "for_slow_failover",

@@ -2,16 +2,16 @@
 
 import math
 from collections.abc import Sequence
+from typing import Literal
 
 from engine.assessment._advice.advice import Advice
 from engine.assessment._advice.choice import Store
 from engine.faults import FaultTrait
-from engine.judge.anomalies import STALE_READ, short_name
+from engine.judge.anomalies import is_stale_read
 from engine.judge.result import Fault, Result
 from engine.verdict import Finding
 
 ENDS = FaultTrait.ENDS_NODE | FaultTrait.MAY_END_NODE | FaultTrait.EXHAUSTS_MEMORY
-STALE = ("stale", "read your writes", "monotonic reads", "resurrected", "fallen")  # kinds of anomaly
 UNISOLATED = ("wrong total", "overdrawn", "lost update", "non-repeatable read", "no serial order")
 
 DAMAGED = Advice("Check that a node notices damaged files, and rebuilds them from another node or a backup.")
@@ -29,16 +29,21 @@ def for_loss(store: Store, *, alone: bool) -> Advice:
     result = store.result
     if any(fault.has(FaultTrait.DAMAGES_DATA) for fault in result.faults):
         return DAMAGED
+    cause = cause_of_loss(result, alone=alone)
+    return store.advice(cause) if cause else UNEXPLAINED
+
+
+def cause_of_loss(result: Result, *, alone: bool) -> Literal["crash", "failover"] | None:
     has_crashed = any(fault.has(ENDS) for fault in result.faults if not fault.service)
     if has_crashed and alone:
-        return store.advice("crash")
+        return "crash"
     if has_failed_over(result) or not (alone or result.leadership):
-        return store.advice("failover")
-    return store.advice("crash") if has_crashed else UNEXPLAINED
+        return "failover"
+    return "crash" if has_crashed else None
 
 
 def for_anomaly(store: Store, anomalies: Sequence[Finding]) -> Advice:
-    if any(each["kind"] in STALE or short_name(each) == STALE_READ for each in anomalies):
+    if any(map(is_stale_read, anomalies)):
         return store.advice("stale-read")
     if any(each["kind"] in UNISOLATED or each.get("rules_out") for each in anomalies):
         return store.advice("isolation")

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 from engine import text
 from engine._terminal import status
-from engine.assessment import Plan, Try, _wording, course
+from engine.assessment import Plan, Try, _wording, course, reporting
+from engine.assessment._cluster import words as store_words
 from engine.assessment._commands.new_findings import NewFindings
 from engine.assessment._markup import one_line
 from engine.assessment.result import Report
@@ -43,5 +44,13 @@ class LiveProgress:
             self._line.begin(_wording.activity(kind, data, active))
 
     def after_run(self, tries: Sequence[Try]) -> None:
-        for line in self._findings.after(tries):
+        for line in (*self._rows(tries), *self._findings.after(tries)):
             print(f"{'':>12}{line}", flush=True)
+
+    def _rows(self, tries: Sequence[Try]) -> list[str]:
+        """Returns the row that the latest run has filled in the table of a store."""
+        store = reporting.report(self._plan, tries).store if self._plan.store and tries else None
+        rows = store_words.cells(store) if store else ()
+        return [
+            one_line(store_words.line(row, cells)) for row, cells in rows if row.run == tries[-1].run != ""
+        ]

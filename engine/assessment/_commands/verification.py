@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _key_suffixes, baseline, rules
+from engine.assessment import _key_suffixes, baseline, questions, rules
 from engine.assessment._proof import clean_runs, situations
-from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options, Verified
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options, Plan, Verified
 from engine.assessment.result import Finding, Report
-from engine.errors import BadInput, Problem, suggest
+from engine.errors import BadInput, Problem, Refused, suggest
 from engine.judge._call_table import traced_calls
 from engine.verdict import Verdict
 
@@ -30,7 +30,20 @@ def finding_of(key: str, report: Report) -> Finding:
     return known[key]
 
 
-def options_for(finding: Finding) -> Options:
+def options_for(finding: Finding, chosen: Options = Options()) -> Options:  # noqa: B008 - it is frozen
+    """Keeps what a person has `chosen` to allow, and the settings of the test data."""
+    kept = {name: getattr(chosen, name) for name in ("restart", "allow_data_loss", "like")}
+    return replace(_selection(finding), **kept)
+
+
+def refuse_left_out(finding: Finding, plan: Plan) -> None:
+    """Raises Refused if the plan has left out the finding's question about a store."""
+    for gap in () if plan.steps else plan.not_tested:
+        if gap.question == finding.question and questions.named(gap.question).of_cluster:
+            raise Refused(f"Can't verify the fix. {gap.reason}", gap.remedy)
+
+
+def _selection(finding: Finding) -> Options:
     fail_on = FINDINGS if finding.is_risk else DEFECTS
     if finding.shown_by:
         is_of_one = "dependency" in rules.named(finding.kind).identity

@@ -20,8 +20,15 @@ PARTLY = "Some faults that could show it have no result"
 
 
 def states(reading: Reading, coverage: Table, plan: Plan) -> tuple[KindState, ...]:
-    every = (_state(kind, reading, coverage, plan) for kind in REGISTRY.names())
+    every = (_state(kind, reading, coverage, plan) for kind, rule in REGISTRY if _applies(rule, plan))
     return tuple(sorted(every, key=lambda each: (FOUND, CLEAR, NOT_TESTED).index(each.state)))
+
+
+def _applies(rule: type[Rule], plan: Plan) -> bool:
+    """Most kinds need calls or journeys, which the assessment of a store alone does not have."""
+    if plan.is_only_of_store:
+        return bool(rule.of_store)
+    return bool(plan.store) or not rule.is_only_of_store
 
 
 def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindState:
@@ -47,7 +54,7 @@ def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindStat
     if own and not answered and any(cause_of(row.reason) is Cause.NO_TIMEOUT for row in coverage.rows):
         return KindState(kind, NOT_TESTED, f"Hidden by {kinds.NO_TIMEOUT}")
     missing = [row for row in coverage.rows if _is_missing(row, plan) and _may_show(row, kind)]
-    if covered := [(o, each) for o, each in own if (each.calls if o.part else rule.is_tested_by(o))]:
+    if covered := [(o, each) for o, each in own if _is_tested_by(rule, o, each)]:
         questions = (
             tuple(dict.fromkeys(observation.question for observation, _ in covered)) if missing else ()
         )
@@ -57,6 +64,12 @@ def _state(kind: str, reading: Reading, coverage: Table, plan: Plan) -> KindStat
     if missing and (plan.full or plan.time_limit):
         return KindState(kind, NOT_TESTED, QUICK if plan.time_limit else SELECTED)
     return KindState(kind, NOT_TESTED, f"Needs {rule.needs}")
+
+
+def _is_tested_by(rule: Rule, observation: Observation, cleared: Cleared) -> bool:
+    if observation.part:
+        return bool(cleared.calls)
+    return observation.step.writes_data or rule.is_tested_by(observation)
 
 
 def _is_missing(row: CoverageRow, plan: Plan) -> bool:

@@ -34,6 +34,8 @@ def _of_journeys(checked: Checked, suspected: Collection[str]) -> Iterator[Cover
     place = observation.step.service, observation.dependency, observation.question
     row = CoverageRow(*place, CLEAR, step=observation.again, run=observation.run)
     shown = [sign.finding for sign in checked.signs]
+    if observation.step.writes_data:
+        yield replace(row, state=FOUND, findings=tuple(each.key for each in shown)) if shown else row
     for journey in observation.journeys:
         keys = tuple(each.key for each in shown if journey.name in each.journeys or not each.journeys)
         if any(key not in suspected for key in keys):

@@ -22,7 +22,13 @@ def of(checks: Sequence[Checked]) -> tuple[CleanRun, ...]:
         if journey.name in cleared.journeys
         for run in _of_effects(observation, cleared, journey)
     )
-    return tuple(dict.fromkeys(every))
+    of_workloads = (
+        CleanRun(observation.run, cleared, situations.met(observation.result, [observation.fault], "", ""))
+        for observation, _, all_cleared, _ in checks
+        if observation.step.writes_data
+        for cleared in all_cleared
+    )
+    return tuple(dict.fromkeys([*every, *of_workloads]))
 
 
 def _of_effects(observation: Observation, cleared: Cleared, journey: Seen) -> Iterator[CleanRun]:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from engine.assessment import paths, questions, rules
+from engine.assessment._cluster import measured
 from engine.assessment.observations import Observation
 from engine.assessment.questions import LIFECYCLE, Trait
 from engine.assessment.result import Finding
@@ -31,6 +32,7 @@ SITUATIONS = {
 ARRANGED = LIFECYCLE | Trait.STOPS_REPLICATION | Trait.LOSES_RESPONSES | Trait.FILLS_DISK
 MOMENT = 0.25  # seconds after an injection in which a request may still have come before the fault
 SEVERAL = 3  # writes, from which on they were not merely in progress
+MANY = 20  # the same for the operations of a workload, which has several clients
 
 
 def named(name: str) -> Situation:
@@ -48,6 +50,8 @@ def of(finding: Finding) -> str:
 
 def behind(finding: Finding, observation: Observation) -> str:
     """Returns the situation in which this fault has shown the finding."""
+    if observation.step.writes_data:
+        return _of_store(finding, observation)
     if not _is_of_data(finding) or observation.traits & ARRANGED:
         return ""
     if not observation.result.open_work and _is_steady(finding, observation):
@@ -55,6 +59,20 @@ def behind(finding: Finding, observation: Observation) -> str:
     if observation.has(Trait.HITS_LEADER) and finding.service == observation.dependency:
         return BUSY_FAILOVER
     return JOB if _may_be_of_worker(finding, observation) else WRITE
+
+
+def _of_store(finding: Finding, observation: Observation) -> str:
+    """A few lost writes or wrong reads were those in progress at the right moment."""
+    result = observation.result
+    if rules.named(finding.kind).category != rules.DATA:
+        return ""
+    is_loss = finding.is_about(rules.About.LOSSES)
+    if ((measured.lost(result) or 0) if is_loss else len(measured.reads(result).anomalies)) >= MANY:
+        return ""
+    is_of_failover = (
+        is_loss and observation.has(Trait.NEEDS_FAILOVER) and has_failed_over(result, observation.fault)
+    )
+    return BUSY_FAILOVER if is_of_failover else WRITE
 
 
 def _may_be_of_worker(finding: Finding, observation: Observation) -> bool:

@@ -1,9 +1,18 @@
 from engine import text
+from engine.assessment._cluster import words as store_words
 from engine.assessment._wording.habits import habits
 from engine.assessment.result import Report
 
 
 def summary(report: Report) -> str:
+    """What a store survives, or else the numbers of findings."""
+    if not report.store:
+        return _counts(report)
+    unchecked = "" if report.store.has_checked_data else ", and no data was checked"
+    return store_words.sentence(report) or _counts(report) + unchecked
+
+
+def _counts(report: Report) -> str:
     """`7 defects (4 critical), 2 risks`. Findings that a baseline has are counted apart."""
     findings = [first for first, *_ in habits(report.findings)]
     defects, risks = (

@@ -3,10 +3,12 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from engine.assessment.plan_parts import MEMORY_LOST, TIPPING_POINT, Step
+from engine.assessment.plan_parts import DATA_LOSS, MEMORY_LOST, TEST_DATA, TIPPING_POINT, Step
 from engine.text import capitalize, join
 
 OTHER_USERS = "Other users' requests can fail or be lost."
+DESTROYS = "may destroy the data of"
+NO_LABEL = "-"  # of an action that all steps have
 
 
 class PlanWarning(NamedTuple):
@@ -29,6 +31,12 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     found = [
         _warning(_on_nodes(steps), MEMORY_LOST),
         *(_warning(actions, consequence) for consequence, actions in _on_data(steps).items()),
+        _warning(
+            (_Action("writes test data to", s.service, NO_LABEL) for s in steps if s.writes_data), TEST_DATA
+        ),
+        _warning(
+            (_Action(DESTROYS, s.service, "may destroy data") for s in steps if s.may_lose_data), DATA_LOSS
+        ),
         _warning(reaching, "This affects every caller."),
     ]
     # The last step of a dependency has its highest load.
@@ -63,5 +71,9 @@ def _warning(actions: Iterable[_Action], consequence: str) -> PlanWarning:
     return PlanWarning(
         {words: join(names) for (words, _), names in services.items()},
         consequence,
-        tuple(label or f"{words} {join(names)}" for (words, label), names in services.items()),
+        tuple(
+            label or f"{words} {join(names)}"
+            for (words, label), names in services.items()
+            if label != NO_LABEL
+        ),
     )

@@ -11,6 +11,7 @@ from typing import ClassVar, NamedTuple
 
 from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
 from engine.experiment.reader import shown
+from engine.experiment.templates.promises import POOL, shape_of
 from engine.experiment.until import Until
 from engine.journeys import Journey as Definition
 from engine.json_object import Json
@@ -58,6 +59,9 @@ class Trait(Flag):
     FILLS_DISK = auto()  # the service's own files can't grow
     MOVES = auto()  # the dependency has a new address
     HOLDS_ONE_CALL = auto()  # of each arrow, in one step for all callers. It shows only waits and crashes
+    NEEDS_FAILOVER = auto()  # one node of a store fails, and the others should take the writes meanwhile
+    ISOLATES = auto()  # a node loses its peers, while clients still reach it
+    ROLLS = auto()  # the nodes of a store restart in turn
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.
@@ -159,6 +163,11 @@ class Subject(NamedTuple):
     is_called_directly: bool = False  # chaosboard itself spreads a journey over its nodes
     journeys: Sequence[Definition] = ()
     is_live: bool = False  # the question may ask the nodes, without changing them
+    is_leaderless: bool = False  # its type can have a leader, but all of its nodes take writes
+
+    @property
+    def shape(self) -> str:
+        return POOL if self.is_leaderless else shape_of(self.service)
 
     @property
     def is_optional(self) -> bool:
@@ -185,6 +194,7 @@ class Question:
     order: ClassVar[int] = 1000  # within a step, the mildest first
     quick: ClassVar[int] = 0  # unused; questions of an earlier release set it
     of_nodes: ClassVar[bool] = False  # asked once for each service, and not for each of its callers
+    of_cluster: ClassVar[bool] = False  # asked only of the entry service, under its own workload
     own_step: ClassVar[str] = (
         ""  # the title of a late step for each caller or service, in which it is asked alone
     )

@@ -1,7 +1,7 @@
 import math
 
 from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
-from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
+from engine.experiment.templates.promises import CLUSTER, SINGLE
 from engine.experiment.until import Until
 
 EVICTION = 40.0  # seconds to take a silent node out. A readiness probe of Kubernetes needs 30 by default
@@ -22,7 +22,7 @@ class FrozenNode(Question):
     traits = Trait.WAITS | Trait.FREEZES_NODE
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        service, shape, rate = subject.service, shape_of(subject.service), subject.timing.rate
+        service, shape, rate = subject.service, subject.shape, subject.timing.rate
         if shape == SINGLE or not service.nodes or subject.is_called_directly or rate == math.inf:
             return []
         passes = min(MAX_GOOD, max(MIN_GOOD, math.ceil(USUAL * rate)))

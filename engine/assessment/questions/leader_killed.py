@@ -1,6 +1,6 @@
 from engine.assessment.questions import FAILOVER, Question, Scenario, Subject, Trait
 from engine.assessment.questions._node_faults import kills
-from engine.experiment.templates.promises import CLUSTER, shape_of
+from engine.experiment.templates.promises import CLUSTER
 from engine.experiment.until import Until
 
 
@@ -16,7 +16,7 @@ class LeaderKilled(Question):
     traits = Trait.ENDS_NODE | Trait.KILLS | Trait.HITS_LEADER
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        if shape_of(subject.service) != CLUSTER:
+        if subject.shape != CLUSTER:
             return []
         usual = max(10, min(subject.failover, FAILOVER))
         return kills(subject, "leader", usual, Until(steady=True, new_leader=True))

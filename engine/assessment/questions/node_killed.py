@@ -1,7 +1,7 @@
 from engine.assessment.questions import LEAST, Asking, Question, Scenario, Subject, Trait
 from engine.assessment.questions._effects import unchecked
 from engine.assessment.questions._node_faults import kills
-from engine.experiment.templates.promises import CLUSTER, SINGLE, shape_of
+from engine.experiment.templates.promises import CLUSTER, SINGLE
 from engine.experiment.until import Until
 from engine.target import WORKER
 
@@ -18,7 +18,7 @@ class NodeKilled(Question):
     traits = Trait.ENDS_NODE | Trait.KILLS
 
     def scenarios(self, subject: Subject) -> list[Scenario]:
-        service, shape = subject.service, shape_of(subject.service)
+        service, shape = subject.service, subject.shape
         if service.kind == WORKER:
             if not subject.has_effects:
                 raise unchecked(f"{service.name} loses jobs")

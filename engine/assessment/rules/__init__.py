@@ -5,7 +5,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar
 
-from engine.assessment.kinds import INCONSISTENT_DATA, MISSED_LIMIT
+from engine.assessment.kinds import INCONSISTENT_DATA as INCONSISTENT_DATA
+from engine.assessment.kinds import MISSED_LIMIT
 from engine.assessment.observations import Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules._about import About
@@ -88,6 +89,8 @@ class Rule(ABC):
     key_suffix: ClassVar[str] = ""  # a pattern for each `suffix` that its findings may have
     catching: ClassVar[str] = ""  # the fix for a known library; {} is the error that the library raises
     after_borrowed_fix: ClassVar[str] = ""  # what a fix from `borrows_fixes_of` leaves to do
+    of_store: ClassVar[str] = ""  # with `check_store`: what such a store does, as in `loses writes`
+    is_only_of_store: ClassVar[bool] = False  # the assessment of an application does not look for it
 
     def is_tested_by(self, observation: Observation) -> bool:
         """Whether a Clear under this fault lets the report call the kind clear. A milder fault closes only its own findings."""
@@ -96,6 +99,10 @@ class Rule(ABC):
     @abstractmethod
     def check(self, observation: Observation, history: History) -> Outcome | Iterable[Outcome] | None:
         """Judges one fault from its arguments alone. Returns None where the rule is not about such a fault."""
+
+    def check_store(self, observation: Observation) -> Outcome | None:
+        """As `check`, for a fault under a workload on the store itself. That observation has no journeys."""
+        return None
 
     # The evidence and the words of its findings
 
@@ -140,12 +147,8 @@ class _MissedLimit(Rule):
     about = About.CALLS | About.LIMIT
 
 
-class _InconsistentData(Rule):
-    category = DATA
-
-
-# These kinds follow from the verdict of an ordinary run, so nothing checks them.
-_OF_VERDICTS = {MISSED_LIMIT: _MissedLimit, INCONSISTENT_DATA: _InconsistentData}
+# This kind follows from the verdict of an ordinary run, so nothing checks it.
+_OF_VERDICTS = {MISSED_LIMIT: _MissedLimit}
 
 
 REGISTRY: Registry[Rule] = Registry(__name__, Rule, "rule", family="rules")  # type: ignore[type-abstract]  # the base is only compared

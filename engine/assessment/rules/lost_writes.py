@@ -2,11 +2,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from engine import _causes
-from engine.assessment import kinds, paths
+from engine.assessment import _advice, kinds, paths
 from engine.assessment._advice import Store
+from engine.assessment._cluster import measured
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
-from engine.assessment.rules import DATA, About, Found, History, NotMeasured, Outcome, Rule, _losses
+from engine.assessment.rules import DATA, About, Clear, Found, History, NotMeasured, Outcome, Rule, _losses
 from engine.assessment.rules._losses import Cause
 from engine.assessment.rules._shared import effect_rules
 from engine.judge.result import Result
@@ -16,10 +17,15 @@ from engine.text import count
 
 UNCHECKED = "Make {} check the result of each write, flush and close, and return an error if one fails."
 IN_PLACE = "Make {} write a new file, check that it is complete, and then rename it over the old one."
+OWN_CLIENT = "Before you verify the fix, add the same option to the URL or connection that chaosboard uses."
+GONE = _advice.Advice("Look in the servers' logs for why it was deleted or not restored.")
+WITHIN_OBJECTIVE = 15  # harm
 
 
 class LostWrites(Rule):
     """A store lost acknowledged writes because of a failover, a crash of its only node, or a full disk.
+
+    In the assessment of a store, a loss that the service's objective allows is a risk rather than a defect.
 
     Cause: The store acknowledges a write before a replica or the disk has it.
 
@@ -35,6 +41,8 @@ class LostWrites(Rule):
     chart = kinds.MARKS
     needs = "a journey with a data check, and a store that can be killed"
     about = About.LOSSES | About.STORE | About.SETTINGS
+    of_store = "loses writes"
+    key_suffix = ":in-crash|:in-failover"  # these need different fixes
 
     def is_tested_by(self, observation: Observation) -> bool:
         kind = paths.service(observation.plan, observation.dependency).kind
@@ -54,6 +62,32 @@ class LostWrites(Rule):
             return _of_full_disk(found, loss)
         directness = sum(map(observation.has, Trait.KILLS | Trait.HITS_LEADER | Trait.STOPS_REPLICATION))
         return replace(found, fix=_setting(observation, loss), directness=directness)
+
+    def check_store(self, observation: Observation) -> Outcome:
+        result, service = observation.result, paths.service(observation.plan, observation.dependency)
+        if not result.operations or (lost := measured.lost(result)) is None:
+            return NotMeasured("Lost writes: the data could not be read at the end")
+        if not lost:
+            return Clear()
+        alone = measured.is_alone(result, service.nodes)
+        cause = _advice.cause_of_loss(result, alone=alone)
+        advice = _advice.for_loss(Store(result, service.kind), alone=alone)
+        fix = advice.followed_by(OWN_CLIENT) if any(change.option for change in advice.changes) else advice
+        total = count(result.operations.acknowledged or 0, "acknowledged write")
+        sentence = f"{lost:,} of {total} {'was' if lost == 1 else 'were'} lost {observation.circumstance}"
+        if gone := result.operations.gone:
+            sentence, fix = f"The {gone} with all {total} was gone {observation.circumstance}", GONE
+        allowed = observation.plan.store.max_lost_writes if observation.plan.store else 0
+        return Found(
+            service.name,
+            sentence + (f", which the objective of {allowed:,} allows" if lost <= allowed else ""),
+            fix=fix.as_fix,
+            is_risk=lost <= allowed,
+            is_certain=True,
+            directness=lost,
+            harm=WITHIN_OBJECTIVE if lost <= allowed else None,
+            suffix=f":in-{cause}" if cause else "",
+        )
 
     @classmethod
     def when_fixed(cls, service: str, result: Result) -> str:

@@ -4,7 +4,7 @@ from engine.assessment.observations import Observation, Seen
 from engine.assessment.outage_signs import is_back
 from engine.assessment.questions import Trait
 from engine.assessment.questions.frozen_node import EVICTION
-from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule, _failovers
 from engine.assessment.rules._outages import optional_call, time_after_rollback
 from engine.assessment.sign import failures, named, worst_first
 from engine.judge.journey_result import FAILED
@@ -31,6 +31,10 @@ class SinglePoint(Rule):
     identity = ("dependency",)
     needs = "a node that can be killed"
     about = About.SPARE_NODES
+    of_store = "has no failover"
+
+    def check_store(self, observation: Observation) -> Outcome | None:
+        return _failovers.check(observation) if observation.has(Trait.NEEDS_FAILOVER) else None
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         is_frozen = observation.has(Trait.FREEZES_NODE)

@@ -1,5 +1,6 @@
 from engine import text
 from engine.assessment import _advice, paths
+from engine.assessment._cluster import measured
 from engine.assessment.observations import Observation
 from engine.assessment.questions import Trait
 from engine.assessment.rules import About, Clear, Found, History, NotMeasured, Outcome, Rule
@@ -26,6 +27,24 @@ class SlowFailover(Rule):
     identity = ("dependency",)
     needs = "a service with several nodes that can be killed"
     about = About.SETTINGS
+    of_store = "stops writes for a long time"
+
+    def check_store(self, observation: Observation) -> Outcome | None:
+        result, service = observation.result, paths.service(observation.plan, observation.dependency)
+        if service.nodes == 1 or not observation.traits & (Trait.NEEDS_FAILOVER | Trait.ROLLS):
+            return None
+        pause = measured.pause(result)
+        if pause is None or (pause.resumed and pause.duration < SLOW and pause.after_rollback is None):
+            return Clear()
+        if not pause.resumed or pause.after_rollback is not None:
+            return None  # no failover ended the pause, which other rules report
+        if pause.in_doubt:
+            return NotMeasured(f"Failover time: {result.doubt}", "Assess again on a less busy host.")
+        advice = _advice.for_slow_failover(_advice.Store(result, service.kind), result.faults, pause.duration)
+        sentence = f"Writes stopped for {text.seconds(pause.duration)} {observation.circumstance}"
+        return Found(
+            service.name, sentence, fix=advice.as_fix, is_risk=True, directness=round(pause.duration)
+        )
 
     def check(self, observation: Observation, history: History) -> Outcome | None:
         service = paths.service(observation.plan, observation.dependency)

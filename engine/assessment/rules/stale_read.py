@@ -1,16 +1,23 @@
+import sys
 from collections.abc import Iterator
 
-from engine.assessment import kinds
+from engine.assessment import _advice, kinds, paths
+from engine.assessment._cluster import measured
 from engine.assessment.observations import MIN_FAILED, Observation, Seen
 from engine.assessment.questions import Trait
 from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
 from engine.assessment.sign import named
 from engine.journeys import SAFE_METHODS
-from engine.text import count
+from engine.text import count, seconds
+
+OF_STORE = 25  # harm
 
 
 class StaleRead(Rule):
     """A user can't see their own write while the replicas lag.
+
+    In the assessment of a store, this is a risk: with the tested client options, reads returned outdated values, or
+    values that were never committed.
 
     Cause: The service sends all reads to a replica, even right after the user has written something.
 
@@ -28,6 +35,25 @@ class StaleRead(Rule):
     explains = ("wrong-status", kinds.WRONG_ANSWER, kinds.HARD_DEPENDENCY)
     provoked_by = Trait.LAGS
     needs = "a store with replicas, and a journey that reads what it has written"
+    of_store = "can return stale or uncommitted data"
+
+    def check_store(self, observation: Observation) -> Outcome | None:
+        """Stores document when their reads can be stale, so this is a risk that follows from the client's options."""
+        result, reads = observation.result, measured.reads(observation.result)
+        if reads.state not in (measured.STALE, measured.UNCOMMITTED):
+            return Clear() if reads.state == measured.CORRECT else None
+        what = f"were up to {seconds(reads.stale_for)} stale" if reads.stale_for else "were stale"
+        if reads.state == measured.UNCOMMITTED:
+            what = "returned writes that were never acknowledged and later discarded"
+        store = _advice.Store(result, paths.service(observation.plan, observation.dependency).kind)
+        return Found(
+            observation.dependency,
+            f"Reads {what} {observation.circumstance}",
+            fix=store.advice("stale-read").as_fix,
+            is_risk=True,
+            harm=OF_STORE,
+            directness=len(reads.anomalies) if result.faults else sys.maxsize,
+        )
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
         if not observation.has(Trait.LAGS):

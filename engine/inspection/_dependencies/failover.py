@@ -3,6 +3,7 @@
 import asyncio
 
 from engine import kinds
+from engine.inspection import checks
 from engine.inspection.checks import probe_for
 from engine.inspection.protocols import answered
 from engine.kinds import Failover as Failover
@@ -32,6 +33,14 @@ def known_failover(service: Target, *, is_cut_off: bool = False) -> Failover | N
         answered(_read_all(service, PATIENCE, is_cut_off=is_cut_off)),
         default=default if default.seconds else None,
     )
+
+
+def is_leaderless(service: Target) -> bool:
+    """Whether the nodes work without a single leader, as in Galera."""
+    if not (kinds.of(service.kind).may_lack_leader and len(service.nodes) > 1):
+        return False
+    views = [answer.view for answer in checks.ask_nodes(service)]
+    return any(views) and checks.leader_of(service, views) is None
 
 
 async def _read_all(service: Target, timeout: float, *, is_cut_off: bool = False) -> list[Failover]:

@@ -141,6 +141,7 @@ class MysqlFamily(Kind):
     replicator = "mysqld|mariadbd"
 
     roles = "engine.drivers._roles.mariadb:MariadbRoles"
+    may_lack_leader = True
     stays_leader = True
     bootstrap = (
         r"(?i)(--)?(loose.)?"

@@ -1,0 +1,97 @@
+"""What one run under a workload shows about writes, reads and nodes."""
+
+from typing import NamedTuple
+
+from engine.faults import FaultTrait
+from engine.judge import single_leader, workload_recovery
+from engine.judge.anomalies import is_stale_read
+from engine.judge.node_recovery import NAME as NODES
+from engine.judge.node_recovery import OTHERS
+from engine.judge.result import Result
+from engine.verdict import Finding, Verdict
+
+CORRECT, STALE, UNCOMMITTED, WRONG = "correct", "stale", "uncommitted", "wrong"
+OF_RECOVERY = (NODES, OTHERS, single_leader.AS_BEFORE, workload_recovery.RECOVERED)
+
+
+class Pause(NamedTuple):
+    """The longest time without an acknowledged write."""
+
+    duration: float
+    resumed: bool
+    in_doubt: bool
+    after_rollback: float | None  # None unless it lasted until the fault was rolled back
+
+
+class Reads(NamedTuple):
+    state: str = ""  # CORRECT, STALE, UNCOMMITTED or WRONG; empty if no read was checked
+    anomalies: tuple[Finding, ...] = ()
+    stale_for: float = 0.0
+
+
+def pause(result: Result) -> Pause | None:
+    """A single server has no `cluster`, so the outage of its clients counts."""
+    recovery = result.user_recovery
+    if result.cluster:
+        if not (own := result.cluster.pause):
+            return None
+        start, duration, resumed, in_doubt = own.start, own.duration, own.resumed, own.in_doubt
+    elif outages := recovery.outages:
+        last = outages[-1]
+        start, resumed, in_doubt = outages[0].start, last.end is not None, recovery.in_doubt
+        duration = (last.end or result.duration or start) - start
+    else:
+        return None
+    end = start + duration
+    rollbacks = (fault.healing_at + fault.own_wait for fault in result.faults if fault.healing_at)
+    after = next((end - at for at in rollbacks if start < at < end), None)
+    return Pause(duration, resumed, in_doubt, after)
+
+
+def lost(result: Result) -> int | None:
+    """Returns None if the data was not read at the end."""
+    return result.operations.lost if result.operations and result.operations.acknowledged else None
+
+
+def reads(result: Result) -> Reads:
+    """Lost writes have their own figure, so a read that lacks only those is correct."""
+    violated = (check for check in result.checks if check.verdict is Verdict.VIOLATED)
+    anomalies = tuple(each for check in violated for each in check.findings if each["kind"] != "lost")
+    stale_for = result.cluster.stale_for if result.cluster else 0.0
+    stale = tuple(filter(is_stale_read, anomalies))
+    if stale or stale_for:
+        return Reads(STALE, stale, max([stale_for, *map(_age, stale)]))
+    if wrong := tuple(each for each in anomalies if each["kind"] != "vanished"):
+        return Reads(WRONG, wrong)
+    if anomalies:
+        return Reads(UNCOMMITTED, anomalies)
+    return Reads(CORRECT if result.checks and result.checks[0].verdict is not Verdict.UNKNOWN else "")
+
+
+def _age(anomaly: Finding) -> float:
+    """Returns the seconds from the write of an element until the read that lacked it."""
+    if "element" not in anomaly or len(operations := anomaly.get("operations", ())) != 2:
+        return 0.0
+    return max(float(operations[1]["invoked"] - operations[0]["completed"]), 0.0)
+
+
+def why_not_recovered(result: Result) -> str:
+    """Returns "" if writes, nodes and leaders were as before at the end."""
+    failed = (each for each in result.expectations if each.verdict is Verdict.VIOLATED)
+    broken = (
+        each for each in result.evidence if each.name == "recovery" and each.verdict is Verdict.VIOLATED
+    )
+    why = next((each for each in failed if each.name in OF_RECOVERY), None) or next(broken, None)
+    return why.headline.rstrip(".") if why else ""
+
+
+def nodes_back_after(result: Result) -> float | None:
+    """Returns the seconds from the start of the rollback until the slowest node worked again."""
+    rollbacks = [fault.healing_at + fault.own_wait for fault in result.faults if fault.healing_at]
+    times = [node.recovered_at - max(rollbacks) for node in result.nodes if node.recovered_at and rollbacks]
+    return max(times) if times and max(times) > 0 and not why_not_recovered(result) else None
+
+
+def is_alone(result: Result, nodes: int) -> bool:
+    """Whether the fault ended all nodes, so that none could take over."""
+    return any(fault.has(FaultTrait.ENDS_NODE) and len(fault.nodes) >= nodes for fault in result.faults)

@@ -1,0 +1,182 @@
+"""Plans the questions about a store: one step for each, under a workload like that of its application."""
+
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+from engine import kinds
+from engine.assessment._cluster import question as cluster_questions
+from engine.assessment._cluster.question import ClusterQuestion, Store
+from engine.assessment.plan_parts import CHECK, PART, NotTested, Options, Step, StoreSetup, store_key
+from engine.assessment.plan_scope import CHECK_TIMEOUT, MAX_NAME, probe_of
+from engine.assessment.questions import Scenario
+from engine.clients import REGISTRY as CLIENTS
+from engine.clients._usage import Usage, usage_of
+from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.experiment.compatibility import lacks_requests, why_not_compatible
+from engine.experiment.templates.promises import has_leader
+from engine.inspection._dependencies import failover
+from engine.json_object import Json
+from engine.target import Target
+from engine.text import uncapitalize
+
+BASELINE = 2.0  # seconds
+CALM = 6.0  # seconds of the run without a fault
+START_AND_END = 9.0  # seconds of a run beside its baseline and its fault, with the usual recovery
+RATE, MIN_RATE = 100, 20  # operations per second
+MAX_WRITES = 5000  # of one run, since each read returns all of them
+READS = "3%"
+# Stale reads need a read right after a write of the same key, at another node.
+FRESHNESS: Json = {"keys": 2, "clients": 6, "rate": "600/s"}
+ALLOW_DATA_LOSS = (
+    "Use a cluster whose data you can restore. Then select “Allow data loss”, or add --allow-data-loss."
+)
+NO_CONSENT = Refused("This test writes test data, which needs consent.", "Allow it, and assess again.")
+
+FirstPossible = Callable[[Target, Sequence[Scenario]], Scenario]
+
+
+class StorePlan(NamedTuple):
+    tested: StoreSetup
+    steps: list[Step]
+    refusals: dict[str, EngineError]  # by question
+    check: Step | None  # tells whether the store takes writes
+
+
+def is_store(service: Target) -> bool:
+    """Sentinels hold no data, and an HTTP service must describe its requests."""
+    return service.kind in CLIENTS and not (lacks_requests(service) or service.connection.sentinel)
+
+
+def plan(service: Target, options: Options, first_possible: FirstPossible, *, live: bool) -> StorePlan | None:
+    """`first_possible` raises an EngineError if no scenario can run. Raises BadInput for a wrong `like`."""
+    if not (is_store(service) and service.nodes):
+        if options.like:
+            raise BadInput([Problem("like", f"{service.name} has no topics, streams, queues or indexes.")])
+        return None
+    usage, obstacle = Usage(), None if options.test_data else NO_CONSENT
+    try:
+        usage = usage if obstacle else usage_of(service, options.like, live=live)
+    except Refused as error:
+        obstacle = error
+    store = _store(service, usage, live=live)
+    steps, refusals = [], dict[str, EngineError]()
+    for name, question in cluster_questions.every().items():
+        try:
+            if scenarios := question.faults(store):
+                if obstacle:
+                    raise obstacle
+                scenario = first_possible(service, scenarios)
+                steps.append(_step(name, question, store, scenario, options))
+        except EngineError as error:
+            refusals[name] = error
+    tested = StoreSetup(usage.words if steps else "", store.has_leader, options.max_lost_writes)
+    return StorePlan(tested, steps, refusals, _check(store) if steps else None)
+
+
+def replaces_other_steps(planned: StorePlan | None, only: Iterable[str]) -> bool:
+    """Health checks under the same faults would add nothing, unless `only` asks for them, as for an older finding."""
+    if not (planned and planned.steps):
+        return False
+    own = {planned.steps[0].service, *cluster_questions.every()}
+    keys = {store_key(planned.steps[0].service, name) for name in cluster_questions.every()}
+    return all(word in own or word.removesuffix(PART) in keys for word in only)
+
+
+def of_coordinator(store: Target, name: str) -> NotTested:
+    reason = f"Failures of {name} are not part of the assessment of {store.name}."
+    return NotTested(name, name, "", reason, f"Assess {name} on its own.")
+
+
+def _store(service: Target, usage: Usage, *, live: bool) -> Store:
+    if len(service.nodes) == 1:
+        return Store(service, False, 0.0, 0.0, usage)
+    default = kinds.of(service.kind).failover
+    after_crash, after_silence = (
+        failover.known_failover(service, is_cut_off=case) if live else (default if default.seconds else None)
+        for case in (False, True)
+    )
+    return Store(
+        service,
+        has_leader(service) and not (live and failover.is_leaderless(service)),
+        after_crash.seconds if after_crash else None,
+        after_silence.seconds if after_silence else None,
+        usage,
+    )
+
+
+def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario, options: Options) -> Step:
+    """Raises Refused if it can destroy data without consent."""
+    service, limit = store.service.name, options.max_durations.get(store.service.name)
+    danger = question.why_dangerous(store)
+    if danger and not options.allow_data_loss:
+        raise Refused(f"This test can destroy existing data. {danger}", ALLOW_DATA_LOSS)
+    title = question.title(len(store.service.nodes), has_leader=store.has_leader)
+    longest = sum(way.longest for way in scenario)
+    document = _document(store, f"{service}: {uncapitalize(title)}", longest) | {
+        "faults": [way.entry(limit or math.inf) for way in scenario],
+        "expect": {"lost_writes": options.max_lost_writes},
+    }
+    if not scenario:
+        document |= {"baseline": f"{CALM:g}s", "workload": _freshness(store) or document["workload"]}
+    duration = START_AND_END + (BASELINE + sum(way.usual for way in scenario) if scenario else CALM)
+    return Step(
+        store_key(service, name),
+        service,
+        service,
+        {f"f{i}": name for i in range(len(scenario) or 1)},
+        document,
+        round(duration, 1),
+        title,
+        longest=round(duration + longest, 1),
+        max_duration=limit,
+        writes_data=True,
+        may_lose_data=bool(danger),
+    ).with_warning()
+
+
+def _check(store: Store) -> Step:
+    name = store.service.name
+    document = _document(store, f"Check {name}", 0.0) | {"baseline": "1s"}
+    return Step(CHECK, name, name, {}, document, START_AND_END, document["name"], writes_data=True)
+
+
+def _document(store: Store, name: str, longest: float) -> Json:
+    service = store.service
+    check: Json = {"probe": dict([probe_of(service)]), "every": "200ms"}
+    return {
+        "name": name[:MAX_NAME],
+        "target": service.name,
+        "steady_state": [check if service.connection.timeout else check | {"timeout": CHECK_TIMEOUT}],
+        "watch": [],
+        "stored_journeys": False,
+        "workload": _workload(store, longest),
+        "baseline": f"{BASELINE:g}s",
+        "exited": "remember",
+        "faults": [],
+        "recovery": {"timeout": "120s", "stable": "1s", "after_each": True},
+    }
+
+
+def _workload(store: Store, longest: float) -> Json:
+    """Each write has a value of its own if the store's client has sets or queues, so that every loss shows."""
+    kind, usage = store.service.kind, store.usage
+    fitting = (
+        name for name in (kinds.of(kind).workload, "set", "register") if not why_not_compatible(name, kind)
+    )
+    name = next(fitting)
+    rate = max(MIN_RATE, min(RATE, int(MAX_WRITES / max(longest, 1))))
+    parameters: Json = {"rate": f"{rate}/s", **({"client": usage.options} if usage.options else {})}
+    if name != "queue":
+        parameters["read_from"] = usage.read_from
+    return {name: parameters | ({"reads": READS} if name == "set" else {})}
+
+
+def _freshness(store: Store) -> Json:
+    """Returns the workload that finds stale reads best, or nothing if the store has no single keys."""
+    if why_not_compatible("register", store.service.kind):
+        return {}
+    (usual,) = _workload(store, 0.0).values()
+    kept = {key: usual[key] for key in ("client", "read_from") if key in usual}
+    # An entry address decides which node the application reaches.
+    return {"register": FRESHNESS | kept | ({} if store.service.entry else {"placement": "rotate"})}

@@ -1,0 +1,85 @@
+"""The base of the questions that run under a workload on the store itself."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import ClassVar, NamedTuple
+
+from engine.assessment import questions
+from engine.assessment.questions import FAILOVER, Asking, Question, Scenario
+from engine.clients._usage import Usage, Volatile
+from engine.errors import Refused
+from engine.experiment.until import Until
+from engine.json_object import Json
+from engine.target import Target
+
+WRITES = 30  # that other nodes must acknowledge before a fault ends
+MARGIN = 10  # seconds that a fault may last beyond the cluster's own timeout
+WITHOUT_FAILOVER = 6  # seconds that a node is down if nothing can replace it
+USUAL_FAILOVER = 0.6  # share of the cluster's own timeout
+
+
+class Store(NamedTuple):
+    """The service that the questions are asked of."""
+
+    service: Target
+    has_leader: bool
+    failover: float | None  # seconds that one may take after a crash; 0 without a failover, None if unknown
+    detection: float | None  # the same if the leader gives no answer
+    usage: Usage
+
+    @property
+    def leader(self) -> str:
+        """Selects the node that takes the writes. Without a leader, any node does."""
+        return "leader" if self.has_leader else "one"
+
+    @property
+    def is_single(self) -> bool:
+        return len(self.service.nodes) == 1
+
+    def until_writes_resume(self, kind: str, parameters: Json, *, is_silent: bool = False) -> Asking:
+        """A fault on the leader that ends soon after another node has taken over."""
+        timeout = self.detection if is_silent else self.failover
+        if timeout == 0 and self.has_leader:
+            return Asking(kind, parameters, WITHOUT_FAILOVER, WITHOUT_FAILOVER)
+        timeout = timeout or FAILOVER
+        until = Until(questions.LEAST, new_leader=self.has_leader, writes=WRITES)
+        return Asking(kind, parameters, USUAL_FAILOVER * timeout, math.ceil(timeout) + MARGIN, until)
+
+    def refuse_without_failover(self) -> None:
+        if self.has_leader and self.detection == 0:
+            raise Refused(
+                f"Nothing was found that promotes a replica of {self.service.name}.",
+                "Set up an automatic failover, and assess again.",
+            )
+
+
+@dataclass(frozen=True)
+class ClusterQuestion(Question):
+    """A failure of the store itself. Its workload checks the data."""
+
+    of_cluster: ClassVar[bool] = True
+    label: ClassVar[str] = ""  # of its row, with {leader} and {follower}
+    # The data that it can destroy: that which a store with one of these has only in memory.
+    endangers: ClassVar[tuple[Volatile, ...]] = ()
+
+    def faults(self, store: Store) -> Sequence[Scenario]:
+        """As `scenarios`. An empty scenario asks the question without a fault."""
+        return []
+
+    def title(self, nodes: int, *, has_leader: bool) -> str:
+        leader, follower = ("The leader", "A follower") if has_leader else ("A node", "A node")
+        return self.label.format(leader=leader, follower=follower)
+
+    def why_dangerous(self, store: Store) -> str:
+        """Returns a sentence if the question can destroy data that was there before, and "" otherwise."""
+        return store.usage.why_volatile if store.usage.volatile in self.endangers else ""
+
+
+def every() -> dict[str, ClusterQuestion]:
+    return {name: each for name, each in questions.in_order().items() if isinstance(each, ClusterQuestion)}
+
+
+def ways_to_kill(*nodes: str) -> list[Json]:
+    """Prefers to keep the nodes down, which not every driver can."""
+    return [{"nodes": list(nodes), "keep_down": True}, {"nodes": list(nodes)}]

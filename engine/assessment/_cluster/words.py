@@ -1,0 +1,158 @@
+"""The sentence and the table of a store's assessment, for the page, the terminal and the exports."""
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from engine import text
+from engine.assessment import questions, rules
+from engine.assessment._cluster import measured
+from engine.assessment._cluster.result import (
+    FAILED,
+    NOT_TESTED,
+    PASSED,
+    PLANNED,
+    RISK,
+    FailureRow,
+    StoreReport,
+)
+from engine.assessment.questions import Trait
+from engine.assessment.result import Finding, Report
+
+COLUMNS = ("Failure", "Writes unavailable", "Leader", "Lost writes", "Reads", "Nodes back after", "Result")
+STATES = {  # the word and the tone
+    PASSED: ("Passed", "ok"),
+    RISK: ("Risk", "warn"),
+    FAILED: ("Failed", "bad"),
+    PLANNED: ("Planned", ""),
+    NOT_TESTED: ("Not tested", "unknown"),
+}
+READS = {measured.CORRECT: "correct", measured.UNCOMMITTED: "uncommitted data", measured.WRONG: "wrong"}
+NOTHING = "–"
+MAX_LEADERS = 4
+FEW = 10  # writes
+
+
+class Cell(NamedTuple):
+    text: str = NOTHING
+    note: str = ""
+    tone: str = ""  # bad, warn, ok or unknown
+
+    @property
+    def is_empty(self) -> bool:
+        return self.text == NOTHING
+
+    def __str__(self) -> str:
+        return f"{self.text} ({self.note})" if self.note else self.text
+
+
+def sentence(report: Report) -> str:
+    """`orders survives the loss of a node, but loses writes when the leader is cut off`; "" without a result."""
+    rows = [row for row in report.store.rows if not row.option] if report.store else []
+    tested = [row for row in rows if row.state in (PASSED, RISK, FAILED)]
+    shown = {key for row in tested for key in row.findings}
+    if not tested or any(each.key not in shown or each.new is not None for each in report.findings):
+        return ""  # counts say more about the findings of journeys, and about those of a baseline
+    name, worst = report.entry, next(iter(report.findings), None)
+    if worst and not worst.is_risk:
+        start = "survives the loss of a node, but " if _survives_one_node(rows) else ""
+        return f"{name} {start}{_weakness(worst, rows)}"
+    failures = [row for row in tested if row.writes_stopped is not None]
+    if not (report.complete and failures):
+        return ""
+    outcome = (
+        "stayed within its limit for lost writes" if any(row.lost for row in tested) else "lost no writes"
+    )
+    risk = f", but {_weakness(worst, rows)}" if worst and not any(row.lost for row in tested) else ""
+    return f"{name} {outcome} in {text.count(len(failures), 'tested failure')}{risk}"
+
+
+def _survives_one_node(rows: Sequence[FailureRow]) -> bool:
+    """Whether all failures of a single node were tested, and none failed."""
+    of_one = Trait.NEEDS_FAILOVER | Trait.HITS_LEADER
+    own = [row for row in rows if questions.named(row.question).traits & of_one]
+    return bool(own) and all(row.state in (PASSED, RISK) for row in own)
+
+
+def _weakness(finding: Finding, rows: Sequence[FailureRow]) -> str:
+    """Names the failure that the finding quotes, and counts the others with the same kind of finding."""
+    alike = [row for row in rows if any(key.partition(":")[0] == finding.kind for key in row.findings)]
+    first = next((row for row in alike if row.question == finding.question), alike[0])
+    when = (
+        "without any failure" if first.writes_stopped is None else f"when {text.uncapitalize(first.failure)}"
+    )
+    others = f", and in {text.count(len(alike) - 1, 'other case')}" if len(alike) > 1 else ""
+    return f"{rules.named(finding.kind).of_store} {when}{others}"
+
+
+def cells(store: StoreReport) -> Iterator[tuple[FailureRow, list[Cell]]]:
+    """Yields each row with a cell for each of COLUMNS. A question that was repeated also shows its write latency."""
+    for _, same in groupby(store.rows, lambda row: row.question):
+        rows = list(same)
+        for row in rows:
+            latency = (
+                f"writes take {text.seconds(row.write_latency)}" if row.write_latency and rows[1:] else ""
+            )
+            failure = Cell(f"Again, with {row.option}" if row.option else row.failure, latency)
+            word, tone = STATES[row.state]
+            figures = [_writes(row), _leaders(row), _lost(row), _reads(row), _back(row)]
+            yield row, [failure, *figures, Cell(word, tone=tone)]
+
+
+def _writes(row: FailureRow) -> Cell:
+    if row.writes_stopped is None:
+        return Cell()
+    if not row.resumed:
+        return Cell("did not resume", tone="bad")
+    at_most = "≤ " if row.in_doubt else ""
+    if row.after_rollback is not None:
+        return Cell("during the failure", f"and {at_most}{text.seconds(row.after_rollback)} after it")
+    return Cell(f"{at_most}{text.seconds(row.writes_stopped)}" if row.writes_stopped else "no pause")
+
+
+def _leaders(row: FailureRow) -> Cell:
+    names = [name for name, _ in groupby(row.leaders)]
+    if len(names) > MAX_LEADERS:
+        return Cell(f"{names[0]} → … → {names[-1]}", text.count(len(names) - 1, "change"))
+    return Cell(" → ".join(names) if names[1:] else "same leader") if names else Cell()
+
+
+def _lost(row: FailureRow) -> Cell:
+    if row.lost is None:
+        return Cell("not checked" if row.run else NOTHING)
+    if not row.lost and row.acknowledged < FEW:  # its writes replaced each other
+        return Cell("none")
+    tone = "bad" if row.state == FAILED else "warn"
+    return Cell(f"{row.lost:,} of {row.acknowledged:,}", tone=tone if row.lost else "")
+
+
+def _reads(row: FailureRow) -> Cell:
+    if row.reads == measured.STALE:
+        return Cell(f"up to {text.seconds(row.stale_for)} stale" if row.stale_for else "stale", tone="warn")
+    tones = {measured.UNCOMMITTED: "warn", measured.WRONG: "bad"}
+    return Cell(READS.get(row.reads, NOTHING), tone=tones.get(row.reads, ""))
+
+
+def _back(row: FailureRow) -> Cell:
+    return Cell() if row.back_after is None else Cell(text.seconds(row.back_after))
+
+
+def line(row: FailureRow, own: Sequence[Cell]) -> str:
+    """One row as a sentence, for the progress in a terminal."""
+    names = ("writes unavailable", "leader", "lost writes", "reads", "nodes back after")
+    figures = [f"{name}: {cell}" for name, cell in zip(names, own[1:-1], strict=True) if not cell.is_empty]
+    return f"{own[-1]}. {text.capitalize(', '.join(figures))}. {row.reason}".rstrip(". ")
+
+
+def lines(store: StoreReport | None) -> list[str]:
+    """The table for a terminal, and the client options that it holds for."""
+    if not (store and any(row.run for row in store.rows)):
+        return []
+    table = [list(COLUMNS), *([str(cell).replace("`", "") for cell in own] for _, own in cells(store))]
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    aligned = ("  ".join(map(str.ljust, row, widths)).rstrip() for row in table)
+    return [*aligned, *filter(None, [conditions(store)]), ""]
+
+
+def conditions(store: StoreReport) -> str:
+    return f"Tested with {store.client}." if store.client else ""

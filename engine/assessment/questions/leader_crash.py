@@ -1,0 +1,23 @@
+from engine.assessment._cluster.question import ClusterQuestion, Store, ways_to_kill
+from engine.assessment.questions import Scenario, Trait
+from engine.clients._usage import Volatile
+
+
+class LeaderCrash(ClusterQuestion):
+    """The leader of a cluster gets SIGKILL. Without a leader, one writable node does.
+
+    Another node should take the writes, and none should be lost. The fault ends soon after the failover, and lasts at
+    most 10 s longer than the cluster's own settings need. If the leader has its data only in memory, this question
+    needs `--allow-data-loss`: without a failover, the leader would come back empty.
+    """
+
+    circumstance = "when {leader} of {dependency} crashed"
+    order = 220
+    label = "{leader} crashes"
+    traits = Trait.ENDS_NODE | Trait.KILLS | Trait.HITS_LEADER | Trait.NEEDS_FAILOVER
+    endangers = (Volatile.LEADER, Volatile.ANY_NODE)
+
+    def faults(self, store: Store) -> list[Scenario]:
+        if store.is_single:
+            return []
+        return [[store.until_writes_resume("kill", each)] for each in ways_to_kill(store.leader)]

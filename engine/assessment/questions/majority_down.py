@@ -1,0 +1,29 @@
+from engine.assessment._cluster.question import ClusterQuestion, Store, ways_to_kill
+from engine.assessment.questions import Asking, Scenario, Trait
+
+DOWN = 3.0  # seconds
+MIN_NODES = 3
+
+
+class MajorityDown(ClusterQuestion):
+    """Most nodes of a cluster get SIGKILL, and are started again after 3 s. Of three nodes, the leader is one.
+
+    Writes may stop, but no acknowledged write should be lost. This question needs `--allow-data-loss`.
+    """
+
+    circumstance = "when most nodes of {dependency} were down"
+    order = 270
+    traits = Trait.ENDS_NODE | Trait.KILLS
+
+    def title(self, nodes: int, *, has_leader: bool) -> str:
+        return f"{nodes // 2 + 1} of {nodes} nodes are down"
+
+    def faults(self, store: Store) -> list[Scenario]:
+        if len(store.service.nodes) < MIN_NODES:
+            return []
+        has_three = store.has_leader and len(store.service.nodes) == MIN_NODES
+        nodes = ["leader", "one-follower"] if has_three else ["majority"]
+        return [[Asking("kill", each, DOWN, DOWN)] for each in ways_to_kill(*nodes)]
+
+    def why_dangerous(self, store: Store) -> str:
+        return "It kills most or all nodes at once."

@@ -1,0 +1,70 @@
+"""Whether a store kept taking writes while one of its nodes had failed."""
+
+from engine import text
+from engine.assessment import paths
+from engine.assessment._cluster import measured
+from engine.assessment.observations import Observation
+from engine.assessment.questions import Trait
+from engine.assessment.rules import Clear, Found, NotMeasured, Outcome
+from engine.judge.cluster_limits import FAILOVER
+from engine.judge.cluster_result import Cluster
+from engine.verdict import Verdict
+
+NO_FAILOVER = 60  # harm, if the failover is set up and does not work
+MIN_QUORUM = 3  # nodes, with which a majority outlasts the loss of one
+SET_UP = "Set up an automatic failover for {}, or accept the risk."
+REPAIR = "Check in the logs of {} why no other node became the leader."
+DO_WITHOUT = "Check that the writes of {} wait for any of the other nodes, and not for one particular node."
+ADD_NODE = "Add a third node to {}, so that a majority remains when one node fails."
+
+
+def check(observation: Observation) -> Outcome:
+    cluster, store = observation.result.cluster, observation.plan.store
+    if cluster is None:
+        return _unknown("The run did not record the roles of the nodes")
+    if observation.has(Trait.HITS_LEADER) and store and store.has_leader:
+        return _of_leader(observation, cluster)
+    return _of_other_node(observation, cluster)
+
+
+def _of_leader(observation: Observation, cluster: Cluster) -> Outcome:
+    name, takeover = observation.dependency, next(iter(cluster.takeovers), None)
+    judgement = next((each for each in observation.result.expectations if each.name == FAILOVER), None)
+    is_in_doubt = judgement and judgement.verdict is Verdict.UNKNOWN
+    if takeover and takeover.took_writes and not is_in_doubt:
+        return Clear()
+    sentence = f"No other node took the writes within {text.seconds(observation.duration)} {observation.circumstance}"
+    if takeover and cluster.failover_timeout == 0:
+        return Found(name, sentence, fix=SET_UP.format(name), is_risk=True)
+    if judgement and judgement.verdict is Verdict.VIOLATED:
+        return Found(name, sentence, fix=REPAIR.format(name), is_certain=True, harm=NO_FAILOVER, directness=1)
+    if observation.fault.started_by_rollback is False:
+        reason = "Failover: a supervisor restarted the leader before another node took over"
+        return NotMeasured(reason, "Use a driver that can keep the node down.")
+    return _unknown(judgement.headline if judgement else "The fault did not hit the leader")
+
+
+def _of_other_node(observation: Observation, cluster: Cluster) -> Outcome:
+    name, pause = observation.dependency, measured.pause(observation.result)
+    # A node that comes back may stall the others for a moment. That pause begins after the fault's own.
+    if pause is None or (pause.resumed and pause.after_rollback is None):
+        return Clear()
+    stalled = pause.duration - (pause.after_rollback or 0.0)
+    if 2 * stalled < observation.duration:
+        return Clear()
+    if pause.in_doubt:
+        return _unknown(f"Can't tell whether writes continued: {observation.result.doubt}")
+    if (cluster.failover_timeout or 0.0) > observation.duration:
+        return _unknown(
+            f"The node was back after {text.seconds(observation.duration)}, too soon for a failover"
+        )
+    sentence = (
+        f"Writes stopped for all {text.seconds(stalled)} until the node was back {observation.circumstance}"
+    )
+    if paths.service(observation.plan, name).nodes < MIN_QUORUM:
+        return Found(name, sentence, fix=ADD_NODE.format(name), is_risk=True)
+    return Found(name, sentence, fix=DO_WITHOUT.format(name), is_certain=True, harm=NO_FAILOVER)
+
+
+def _unknown(reason: str) -> NotMeasured:
+    return NotMeasured(reason.rstrip("."), "Open the run to see why, and assess again.", is_inconclusive=True)

@@ -1,0 +1,45 @@
+from engine import text
+from engine.assessment import _advice, paths
+from engine.assessment._cluster import measured
+from engine.assessment.observations import Observation
+from engine.assessment.rules import DATA, Clear, Found, History, NotMeasured, Outcome, Rule
+from engine.judge._cluster import REPLICAS
+from engine.judge.anomalies import plain_headline
+from engine.verdict import Verdict
+
+REBUILD = "Rebuild the data of {} from another node. If such a replica becomes the leader, writes are lost for good."
+
+
+class InconsistentData(Rule):
+    """A replica ends with other data than the leader, or a store returns data that no client wrote.
+
+    Cause: A node missed writes during the failure and does not notice that, or it applied a write twice.
+
+    Example: After a restart, one replica reports that it has caught up, but lacks 289 acknowledged messages.
+    """
+
+    title = "Inconsistent data"
+    harm = 75
+    fix = "Check the operations in the run's report, and the logs of the nodes of {dependency} that answered them."
+    identity = ("dependency",)
+    category = DATA
+    needs = "an assessment of the store itself"
+    of_store = "has inconsistent data"
+    is_only_of_store = True
+
+    def check(self, observation: Observation, history: History) -> None:
+        return None
+
+    def check_store(self, observation: Observation) -> Outcome:
+        result, name, reads = observation.result, observation.dependency, measured.reads(observation.result)
+        differing = (e for e in result.expectations if e.name == REPLICAS and e.verdict is Verdict.VIOLATED)
+        if result.cluster and (judgement := next(differing, None)):
+            fix = REBUILD.format(text.join(result.cluster.replicas_that("differs")))
+            return Found(name, f"{judgement.headline} {observation.circumstance}", fix=fix, is_certain=True)
+        if reads.state == measured.WRONG and not measured.lost(result):  # lost writes make reads wrong too
+            store = _advice.Store(result, paths.service(observation.plan, name).kind)
+            sentence = f"The data was wrong {observation.circumstance}. {plain_headline(reads.anomalies[0])}"
+            return Found(
+                name, sentence, fix=_advice.for_anomaly(store, reads.anomalies).as_fix, is_certain=True
+            )
+        return Clear() if reads.state else NotMeasured("The reads could not be checked")

@@ -1,0 +1,43 @@
+from engine import text
+from engine.assessment import _advice, paths
+from engine.assessment._cluster import measured
+from engine.assessment.observations import Observation
+from engine.assessment.rules import RECOVERY, About, Clear, Found, History, NotMeasured, Outcome, Rule
+
+
+class NoRecovery(Rule):
+    """A store does not take writes again within 120 s after a failure, or one of its nodes does not rejoin.
+
+    If the store has recovered by the next run, chaosboard reports a risk rather than a defect.
+
+    Cause: A node can't start with the files that the failure left, or the nodes can't agree on a leader.
+
+    Example: A former PostgreSQL primary has commits that the new primary lacks. Without `pg_rewind`, it can't follow.
+    """
+
+    title = "No recovery"
+    harm = 65
+    fix = "Check in the logs of {dependency} why its nodes did not come back."
+    identity = ("dependency",)
+    category = RECOVERY
+    needs = "an assessment of the store itself"
+    about = About.STORE | About.SETTINGS
+    of_store = "does not recover"
+    is_only_of_store = True
+
+    def check(self, observation: Observation, history: History) -> None:
+        return None
+
+    def check_store(self, observation: Observation) -> Outcome | None:
+        result, name = observation.result, observation.dependency
+        if not result.faults:
+            return None
+        if not (why := measured.why_not_recovered(result)):
+            return Clear()
+        if result.doubt:
+            reason = f"Recovery: {result.doubt}"
+            return NotMeasured(reason, "Assess again on a less busy host.", is_inconclusive=True)
+        waited = text.seconds(observation.last_pass - observation.end)
+        sentence = f"{name} had not recovered after {waited} {observation.circumstance}. {why}"
+        advice = _advice.Store(result, paths.service(observation.plan, name).kind).advice("no-recovery")
+        return Found(name, sentence, fix=advice.as_fix, is_certain=True, is_risk=observation.healed_idle)
