@@ -96,7 +96,7 @@ def again(request: HttpRequest, pk: int) -> HttpResponse:
     try:
         if question := _data_at_risk(request, row):
             return question
-        _findings.verify(row, request.user)
+        _findings.verify(row, request.user, allow_data_loss=_risk.CONFIRMED in request.POST)
     except ApprovalNeeded as error:
         return redirect(error.approval)
     except EngineError as error:
@@ -110,7 +110,8 @@ def _data_at_risk(request: HttpRequest, row: Finding) -> HttpResponse | None:
     if experiment := _findings.experiment_of(row):
         return _risk.confirmation_of_saved(request, experiment, back)
     if run := Run.objects.filter(pk=row.run_id).first():
-        return _risk.confirmation(request, outgoing.bound(run.version.to_engine()), run.target, back)
+        step = outgoing.bound(run.version.to_engine())
+        return _risk.confirmation(request, step, run.target, back, may_lose_data=row.shown.may_lose_data)
     return None
 
 

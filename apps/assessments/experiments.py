@@ -26,9 +26,8 @@ def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
         title = veiled.shown(step.document["name"], involved)
-    asked = (
-        f": {', '.join(step.questions.values())}" if step.questions and step.key not in OF_ALL_ARROWS else ""
-    )
+    names_faults = step.questions and step.key not in OF_ALL_ARROWS and not step.writes_data
+    asked = f": {', '.join(step.questions.values())}" if names_faults else ""
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
     return _stored(target, origin, f"{title}{asked}", definition, by)
 

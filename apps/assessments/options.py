@@ -6,8 +6,8 @@ from engine.assessment import Options
 from engine.assessment.plan_parts import FAIL_ON, FINDINGS
 from engine.errors import BadInput, Problem, suggest
 
-SWITCHES = ("tipping_point", "restart", "quick")
-KEYS = ("only", *SWITCHES, "fail_on")
+SWITCHES = ("tipping_point", "restart", "quick", "allow_data_loss")
+KEYS = ("only", *SWITCHES, "fail_on", "like")
 
 
 def options_from(data: Mapping[str, object]) -> Options:
@@ -22,6 +22,8 @@ def options_from(data: Mapping[str, object]) -> Options:
         problems.append(Problem("only", 'Send a list of services, questions or steps, such as ["db"].'))
     if (fail_on := data.get("fail_on", FINDINGS)) not in FAIL_ON:
         problems.append(Problem("fail_on", f"Send {' or '.join(FAIL_ON)}."))
+    if not isinstance(like := data.get("like", ""), str) or not like.isprintable():
+        problems.append(Problem("like", "Send the name of a topic, stream, queue or index."))
     if problems:
         raise BadInput(problems)
     return Options(
@@ -30,4 +32,6 @@ def options_from(data: Mapping[str, object]) -> Options:
         bool(data.get("restart")),
         fail_on=str(fail_on),
         quick=bool(data.get("quick")),
+        allow_data_loss=bool(data.get("allow_data_loss")),
+        like=str(like).strip(),
     )

@@ -12,7 +12,7 @@ from apps.assessments.course import has_answered
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.pages_charts import Drawing
 from apps.runs.models import Run
-from engine.assessment import _wording, result
+from engine.assessment import _wording, questions, result
 from engine.assessment._proof import clean_runs
 from engine.assessment.plan_parts import CALLS
 
@@ -30,7 +30,8 @@ class Card(NamedTuple):
 def cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list[Card]:
     """The worst first, but open findings before accepted and closed ones."""
     found = sorted(services.findings_of(assessment), key=lambda pair: not is_open(pair[1]))
-    drawn = pages_charts.drawings((finding for finding, _ in found), charts)
+    # The table of a store shows what a chart of its health checks would not.
+    drawn = pages_charts.drawings((f for f, _ in found if not questions.named(f.question).of_cluster), charts)
     reasons = [finding.missing for finding, _ in found]
     return [
         Card(finding, row, drawn.get(finding.key), finding.missing in reasons[:i])
@@ -112,9 +113,11 @@ def context(assessment: Assessment) -> dict[str, object]:
     plan, every = services.plan_of(assessment), cards(assessment)
     fixed, remaining = fixed_since(every), _page.remaining_steps(assessment)
     ahead = tuple(remaining or _page.open_steps(assessment))
+    linked = _linked(assessment, every)
     return {
         **progress(assessment),
         **pages_plan.context(replace(plan, steps=ahead)),
+        **_page.failures(assessment, report, linked),
         **_single_calls(assessment, report, every),
         "span": _page.span(assessment, ahead),
         "is_selection": bool(remaining) and not plan.time_limit,
@@ -130,7 +133,7 @@ def context(assessment: Assessment) -> dict[str, object]:
         "risks": [card for card in every if card.finding.is_risk],
         "matrix": pages_matrix.rows(report, fixed),
         "restarted": [step.service for step in plan.repairs if step.warning and not step.only_after],
-        "linked": _linked(assessment, every),
+        "linked": linked,
         "not_seen": _not_seen(assessment.finding, report),
         "closed": assessment.closed_findings.all(),
         "restartable": services.restartable(assessment) if waits else (),

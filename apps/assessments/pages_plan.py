@@ -61,6 +61,7 @@ def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
     steps = [step for step in plan.steps if step.key not in unselected]
     return {
         "plan": plan,
+        "is_only_store": plan.is_only_of_store,
         "choices": every,
         "selected": len(selected),
         "duration": sum(choice.duration for choice in selected),

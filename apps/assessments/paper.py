@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from apps.assessments import pages, pages_matrix, services
+from apps.assessments import _page, pages, pages_matrix, services
 from apps.assessments.models import Assessment
 from apps.reports import pdf
 from engine.assessment import _wording
@@ -20,6 +20,7 @@ def as_pdf(assessment: Assessment) -> bytes:
     fixed = pages.fixed_since(cards)
     matrix = pages_matrix.rows(report, fixed)
     context = {
+        **_page.failures(assessment, report),
         "assessment": assessment,
         "report": report,
         "target": assessment.target,

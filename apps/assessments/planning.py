@@ -13,6 +13,7 @@ from apps.journeys.services import with_journeys
 from apps.rights import By
 from apps.runs.involved import Involved, of_services
 from apps.targets import guard_rails, hidden
+from apps.targets._applications import objectives
 from apps.targets._seen import seen_calls
 from apps.targets.models import Target
 from apps.targets.services import complete, needed_by
@@ -84,10 +85,11 @@ class _Scope:
         rows = self._rows.values()
         services = {service.name: service for service in with_journeys(map(self._described, rows))}
         limits = {row.name: row.environment.max_duration for row in rows if row.environment.max_duration}
+        allowed = objectives.of_service(self._entry.name).lost_writes
         plan = planning.plan(
             services[self._entry.name],
             list(services.values()),
-            options=replace(options, max_durations=limits),
+            options=replace(options, max_durations=limits, max_lost_writes=allowed or 0),
             allow=self._allow,
             rehearse=rehearse and all(row.site in sites.here() or not row.local for row in rows),
             calls=[call.to_engine() for call in calls if self._belongs(call)],

@@ -54,7 +54,8 @@ def progress_of(assessment: Assessment) -> list[StepState]:
     attempts = assessment.attempts.filter(run__in=Run.objects.all()).select_related("run")
     for attempt in attempts.defer("run__result", "run__target_document"):
         with suppress(KeyError):
-            runs.setdefault(plan.step(attempt.step).whole, []).append(attempt.run)
+            step = plan.step(attempt.step)
+            runs.setdefault(step.repeats if step.is_repeat else step.whole, []).append(attempt.run)
     found = []
     for step, state in zip(plan.steps, assessment.states or [OPEN] * len(plan.steps), strict=True):
         own = runs.get(step.whole, [])

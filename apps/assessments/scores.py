@@ -51,6 +51,8 @@ def _by_kind(plan: Plan, tries: Sequence[Try]) -> dict[str, list[_Injected]]:
     by_kind: dict[str, list[_Injected]] = {}
     for tried in tries:
         step = plan.step(tried.step)
+        if step.is_repeat:  # its client is not that of the application
+            continue
         why_unanswered = answers(step, tried.result)
         for fault in tried.result.faults:
             if why_unanswered.get(step.question(fault.id)) == "":
@@ -65,8 +67,11 @@ def _journeys(service: str, tried: Try) -> list[JourneyResult]:
 
 
 def _data(service: str, tries: Sequence[Try]) -> bool | None:
-    """True where an effect of its journeys was read and complete; None where none was read."""
+    """True where its workload or an effect of its journeys was read and complete; None where none was read."""
     journeys = (journey for tried in tries if tried.result.faults for journey in _journeys(service, tried))
+    of_workloads = (tried.result.operations for tried in tries if tried.result.target == service)
+    if any(operations and operations.acknowledged and operations.lost == 0 for operations in of_workloads):
+        return True
     return any(effect.verdict is Verdict.HELD for journey in journeys for effect in journey.effects) or None
 
 

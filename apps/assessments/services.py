@@ -175,7 +175,7 @@ def _go_on(assessment: Assessment) -> None:
         "steps": assessment.steps,
         **{name: value for name, value in assessment.options.items() if value and value != USUAL.get(name)},
     }
-    for private in ("calls", "verifies"):  # readers of the audit log may belong to another team
+    for private in ("calls", "verifies", "like"):  # readers of the audit log may belong to another team
         details.pop(private, None)
     changes = {name: [None, value] for name, value in details.items()} if is_new else {}
     record(action, "assessment", str(assessment), changes, by=assessment.by)
@@ -306,15 +306,20 @@ def _without_new_kills(prepared: Planned, row: Finding, question: str) -> Planne
     return limited
 
 
-def run_again(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") -> Assessment:
+def run_again(
+    row: Finding, by: By, confirmation: str = "", trigger: str = "hand", *, allow_data_loss: bool = False
+) -> Assessment:
     """An assessment of the one question, or the single calls, that showed the finding. It closes the finding if that passes."""
     with everything():
         found = findings.as_assessed(row)
-        options = verification.options_for(found)
+        like = row.assessment.options.get("like", "") if row.assessment else ""
+        options = verification.options_for(found, Options(allow_data_loss=allow_data_loss, like=like))
     try:
         prepared = prepare(row.target, options, by)
     except BadInput:
         prepared = None
+    if prepared:
+        verification.refuse_left_out(found, prepared.plan)
     if prepared is None or not prepared.plan.steps:
         raise Refused(
             "Can't verify the fix: its fault is no longer in the plan.",

@@ -26,6 +26,7 @@ FIXED = frozenset({
     "chart", "declared", "fault", "impact", "kind", "measured", "question", "questions", "run", "runs", "severity",
     "verdict", "kinds", "class", "fail_on", "type", "trace_id", "location", "library",
     "label", "experiment", "fault_kinds", "action", "code", "state", "only_with", "situation", "met",
+    "reads",
 })  # fmt: skip
 HIDDEN_CALL = "(hidden)"
 

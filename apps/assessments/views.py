@@ -8,7 +8,7 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import paging
-from apps.assessments import _watching, pages, pages_plan, paper, services
+from apps.assessments import _page, _watching, pages, pages_plan, paper, services
 from apps.assessments._finding_views import accept as accept
 from apps.assessments._finding_views import again as again
 from apps.assessments._finding_views import finding as finding
@@ -52,6 +52,8 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
         "restart" in given or (request.method != "POST" and not _may_be_production(target)),
         fail_on=fail_on,
         quick="quick" in given,
+        allow_data_loss=request.method == "POST" and "allow_data_loss" in given,  # no link preselects it
+        like=given.get("like", "").strip().replace("\0", ""),
     )
     selected = _keys(given, "step")
     unselected = set(_keys(given, "offered")) - set(selected)
@@ -64,7 +66,8 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
             chosen = replace(options, only=tuple(key + PART for key in selected)) if unselected else options
             prepared, offered = services.prepare(target, chosen, request.user), _keys(given, "offered")
             if offered and any(
-                step.reach and step.whole not in {*offered, *(key.partition(PART)[0] for key in offered)}
+                (step.reach or step.writes_data)
+                and step.whole not in {*offered, *(key.partition(PART)[0] for key in offered)}
                 for step in prepared.plan.steps
             ):
                 raise Refused(
@@ -76,6 +79,7 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
             )
     except EngineError as error:
         context["error"] = str(error)
+    context |= _page.store_choices(target)
     try:
         context |= pages_plan.context(services.preview(target, options, by=request.user), unselected)
     except EngineError as error:

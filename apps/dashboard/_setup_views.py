@@ -86,10 +86,10 @@ def add(request: HttpRequest) -> HttpResponse:
 def _add_cluster(request: HttpRequest, url: str) -> HttpResponse:
     cluster, notes = _setup_stores.add_cluster(url, cast("User", request.user))
     found = f"Found {cluster.name} with {count(cluster.nodes.count(), 'node')}."
-    messages.success(request, f"{found} Review this experiment, and select Start.")
+    messages.success(request, f"{found} Review the plan, and select Start assessment.")
     for note in notes:
         messages.warning(request, note)
-    return redirect(first_experiment([cluster], checks_data=False).url)
+    return redirect("assessments:plan", cluster.pk)
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

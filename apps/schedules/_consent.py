@@ -1,7 +1,8 @@
 """The kills, stops and restarts that a scheduled assessment may perform. Only a person adds to them."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from apps.assessments import planning
@@ -9,8 +10,11 @@ from apps.assessments._kills import agreed_kills
 from apps.assessments.planning import Planned
 from apps.schedules.models import Schedule
 from engine.assessment import Options
+from engine.assessment._cluster import planning as of_store
 from engine.errors import EngineError
 from engine.text import capitalize
+
+REMEDY = "Edit the schedule, and allow it under “Kills, restarts and changes”."
 
 
 class Choice(NamedTuple):
@@ -30,8 +34,20 @@ def _planned(schedule: Schedule, *, rehearse: bool) -> Planned:
 
 
 def limited(schedule: Schedule, planned: Planned) -> Planned:
-    remedy = "Edit the schedule, and allow it under “Kills, restarts and changes”."
-    return agreed_kills.limited(planned, _agreed(schedule, planned), remedy)
+    return agreed_kills.limited(planned, _agreed(schedule, planned), REMEDY)
+
+
+def with_agreed_writes(schedule: Schedule, wanted: Options, plan: Callable[[Options], Planned]) -> Planned:
+    """A schedule of a store keeps to its health checks until a person allows the test data."""
+    planned = plan(wanted)
+    if not agreed_kills.lacks_test_data(planned, _agreed(schedule, planned)):
+        return planned
+    planned = plan(replace(wanted, test_data=False))
+    gaps = (
+        replace(g, remedy=REMEDY) if g.reason == of_store.NO_CONSENT.message else g
+        for g in planned.plan.not_tested
+    )
+    return planned._replace(plan=replace(planned.plan, not_tested=tuple(gaps)))
 
 
 def choices(schedule: Schedule) -> list[Choice]:

@@ -52,9 +52,10 @@ def prepare(schedule: Schedule) -> Planned | EngineError:
     user = User.objects.filter(username=schedule.created_by).first()
     try:
         if user and user.is_active and user.has_perm("accounts.run", service):
-            return services.prepare(service, wanted, user)
+            return _consent.with_agreed_writes(schedule, wanted, partial(services.prepare, service, by=user))
         with as_team_of(service):
-            return services.prepare(service, wanted, schedule.created_by)
+            plan = partial(services.prepare, service, by=schedule.created_by)
+            return _consent.with_agreed_writes(schedule, wanted, plan)
     except EngineError:  # its text may name the services of other teams
         return Refused(
             "Assessment not started: chaosboard can't create its plan.", "Save the schedule again to see why."

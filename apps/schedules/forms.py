@@ -36,6 +36,17 @@ class ScheduleForm(forms.Form):
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)
     quick = forms.BooleanField(label="Quick assessment", required=False)
+    allow_data_loss = forms.BooleanField(
+        label="Allow data loss",
+        required=False,
+        help_text="For a store: also test the failures that can destroy its existing data.",
+    )
+    like = forms.CharField(
+        label="Settings of",
+        max_length=255,
+        required=False,
+        help_text="For a store: an existing topic, stream, queue or index whose settings the test data gets.",
+    )
     fail_on = forms.ChoiceField(
         label="Fail on", choices=[(DEFECTS, "Defects"), (FINDINGS, "Defects and risks")], required=False
     )

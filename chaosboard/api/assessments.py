@@ -19,10 +19,11 @@ from chaosboard.api.lists import page_or_all
 from engine.assessment import Options, Plan, Step, baseline, formats
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem
-from engine.json_object import schema
+from engine.json_object import Json, schema
 
 router = Router()
 OPTIONS = {name: part for name, part in schema(Options)["properties"].items() if name in KEYS}
+DATA_LOSS = {"allow_data_loss": OPTIONS["allow_data_loss"]}
 FORMATS = {
     "json": (formats.as_json, "application/json"),
     "junit": (formats.junit, "application/xml"),
@@ -39,6 +40,8 @@ class Chosen(Schema):
     restart: bool = Field(False, description=OPTIONS["restart"]["description"])
     fail_on: str = Field(Options.fail_on, description=OPTIONS["fail_on"]["description"])
     quick: bool = Field(False, description=OPTIONS["quick"]["description"])
+    allow_data_loss: bool = Field(False, description=OPTIONS["allow_data_loss"]["description"])
+    like: str = Field("", description=OPTIONS["like"]["description"])
 
 
 class AssessmentSummary(Schema):
@@ -139,6 +142,18 @@ def started(row: Row) -> Status[Any]:
     return Status(202, row)
 
 
+def _asked(request: HttpRequest) -> Json:
+    # `curl -d` sends JSON as a form: its options must not be ignored
+    is_sent = request.POST if request.content_type == "multipart/form-data" else request.body
+    return body(request) if is_sent else {}
+
+
+def allows_data_loss(request: HttpRequest) -> bool:
+    """Raises BadInput unless the option is absent, true or false."""
+    asked = body(request) if request.content_type == "application/json" and request.body else {}
+    return options_from({key: asked[key] for key in DATA_LOSS if key in asked}).allow_data_loss
+
+
 def _all() -> QuerySet[Row]:
     rows: QuerySet[Row] = Row.objects.select_related("target").annotate(headline=F("report__headline"))
     return rows
@@ -162,10 +177,7 @@ def preview(request: HttpRequest, pk: int, chosen: Query[Chosen]) -> Any:
 )
 def begin(request: HttpRequest, pk: int) -> Any:
     target, typed = get_object_or_404(Target, pk=pk), confirmation(request)
-    # `curl -d` sends JSON as a form: its options must not be ignored
-    is_sent = request.POST if request.content_type == "multipart/form-data" else request.body
-    asked = body(request) if is_sent else {}
-    options = options_from({key: value for key, value in asked.items() if key != "confirm"})
+    options = options_from({key: value for key, value in _asked(request).items() if key != "confirm"})
     return started(services.begin(target, options, by=request.user, trigger="api", confirmation=typed))
 
 

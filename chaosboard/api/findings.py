@@ -13,7 +13,7 @@ from apps.runs.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from chaosboard.api.answers import Listed, Page, body, request_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
-from chaosboard.api.assessments import STARTED, started
+from chaosboard.api.assessments import DATA_LOSS, STARTED, allows_data_loss, started
 from chaosboard.api.lists import page_or_all
 from engine._traces import tracing
 from engine.assessment import result
@@ -162,23 +162,25 @@ def reopen(request: HttpRequest, pk: int) -> Any:
     "/{int:pk}/again",
     response=STARTED,
     summary="Run the step of a finding again, which closes it if it passes",
-    openapi_extra=request_schema(CONFIRM, []),
+    openapi_extra=request_schema(CONFIRM | DATA_LOSS, []),
 )
 def again(request: HttpRequest, pk: int) -> Any:
     row = get_object_or_404(ALL, pk=pk)
-    return started(services.run_again(row, request.user, confirmation(request), trigger="api"))
+    typed, allowed = confirmation(request), allows_data_loss(request)
+    return started(services.run_again(row, request.user, typed, trigger="api", allow_data_loss=allowed))
 
 
 @router.post(
     "/{int:pk}/verify",
     response={202: WholeFinding, 409: Needed},
     summary="Verify a fix: repeat the experiment or the step that showed the finding",
-    openapi_extra=request_schema(CONFIRM, []),
+    openapi_extra=request_schema(CONFIRM | DATA_LOSS, []),
 )
 def verify(request: HttpRequest, pk: int) -> Any:
     row = get_object_or_404(ALL, pk=pk)
+    typed, allowed = confirmation(request), allows_data_loss(request)
     try:
-        _findings.verify(row, request.user, confirmation(request), trigger="api")
+        _findings.verify(row, request.user, typed, trigger="api", allow_data_loss=allowed)
     except ApprovalNeeded as error:
         return Status(409, {"error": str(error), "approval": error.approval})
     return Status(202, row)

@@ -61,7 +61,9 @@ def experiment_of(row: Finding) -> Experiment | None:
     return experiment
 
 
-def verify(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") -> None:
+def verify(
+    row: Finding, by: By, confirmation: str = "", trigger: str = "hand", *, allow_data_loss: bool = False
+) -> None:
     """Starts no second test beside one in progress. Raises BadInput, Refused or ApprovalNeeded."""
     if row.state == Finding.State.CLOSED:
         raise Refused(f"Finding {row.pk} is already closed.")
@@ -70,7 +72,7 @@ def verify(row: Finding, by: By, confirmation: str = "", trigger: str = "hand") 
     if experiment := experiment_of(row):
         repeats.start(row, experiment, str(by), trigger, confirmation)
         return
-    check = services.run_again(row, by, confirmation, trigger)
+    check = services.run_again(row, by, confirmation, trigger, allow_data_loss=allow_data_loss)
     if check.state == Assessment.State.ASKED and check.approval:
         raise ApprovalNeeded(check.approval)
 

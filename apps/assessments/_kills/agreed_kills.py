@@ -12,6 +12,7 @@ from engine.text import join
 
 # What the questions did before schedules stored an agreement. Never add to it.
 EARLIER = {"down": "stops", "restart": "restarts", "node-killed": "kills", "leader-killed": "kills"}
+WRITES = "writes test data to"
 
 
 class Kill(NamedTuple):
@@ -29,8 +30,21 @@ class Kill(NamedTuple):
 
 def of_steps(steps: Iterable[Step], involved: Sequence[Involved]) -> dict[str, Kill]:
     """Returns the kills by their tokens."""
-    kills = (Kill(*ending) for step in steps for ending in (*step.endings, *step.changes))
-    return {kill.token(involved): kill for kill in kills}
+    return {kill.token(involved): kill for step in steps for kill in _of_step(step)}
+
+
+def _of_step(step: Step) -> list[Kill]:
+    """A question about a store is agreed to as a whole, also if its fault ends no node."""
+    if step.writes_data:
+        verbs = [WRITES, *dict.fromkeys(verb for _, verb, _ in step.endings)]
+        return [Kill(question, join(verbs), step.service) for question in step.asked]
+    return [Kill(*ending) for ending in (*step.endings, *step.changes)]
+
+
+def lacks_test_data(planned: Planned, agreed: Collection[str]) -> bool:
+    """Whether the plan would write to a store, and none of those steps is agreed to."""
+    writing = of_steps((step for step in planned.plan.steps if step.writes_data), planned.involved)
+    return bool(writing) and writing.keys().isdisjoint(agreed)
 
 
 def of_plan(plan: Plan, involved: Sequence[Involved]) -> dict[str, Kill]:

@@ -2,17 +2,21 @@
 
 from apps.assessments._page import activity, traced
 from apps.assessments._page.calls import calls
+from apps.assessments._page.failures import failures
 from apps.assessments._page.remedies import remedies
 from apps.assessments._page.steps import estimate, open_steps, remaining_steps, span, time_left
+from apps.assessments._page.store_choices import store_choices
 
 __all__ = [
     "activity",
     "calls",
     "estimate",
+    "failures",
     "open_steps",
     "remaining_steps",
     "remedies",
     "span",
+    "store_choices",
     "time_left",
     "traced",
 ]

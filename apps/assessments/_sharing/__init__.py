@@ -3,6 +3,7 @@
 from apps.runs._access import result_fields
 from apps.targets._fields import Fields, Table
 from engine.assessment import plan_parts, result
+from engine.assessment._cluster import result as store_result
 
 __all__ = ["TABLE"]
 
@@ -10,13 +11,13 @@ TABLE: Table = {
     **result_fields.TABLE,
     result.Report: Fields(
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
-        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs",
+        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store",
         signed_in="calls coverage_table",
     ),
     result.Finding: Fields(
         "kind service dependency journey text run key step fault question affected fix harm "
         "severity chart journeys runs marks covers new effect fault_duration class evidence "
-        "missing general_fix experiment label limit fault_kinds situation is_between",
+        "missing general_fix experiment label limit fault_kinds situation is_between may_lose_data",
         signed_in="location cause library call shown_by code",
     ),
     result.Excerpt: Fields(signed_in="type node at text service count trace_id is_awaited"),
@@ -43,11 +44,12 @@ TABLE: Table = {
     ),
     plan_parts.Plan: Fields(
         "entry steps not_tested duration services journeys repairs fail_on shortest longest "
-        "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline verifies"
+        "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline verifies "
+        "store"
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
-        "longest max_duration only_after deletes_pods_of"
+        "longest max_duration only_after deletes_pods_of writes_data may_lose_data"
     ),
     plan_parts.Service: Fields(
         "name kind nodes depends_on optional health_page failover failover_setting has_driver "
@@ -56,7 +58,14 @@ TABLE: Table = {
     plan_parts.Journey: Fields("name service rate timeout effects logs_in polls reads_back"),
     plan_parts.FullPlan: Fields("steps not_tested repairs"),
     plan_parts.Options: Fields(
-        "only tipping_point restart max_durations fail_on quick calls known budget has_baseline verifies"
+        "only tipping_point restart max_durations fail_on quick calls known budget has_baseline verifies "
+        "allow_data_loss like test_data max_lost_writes"
+    ),
+    plan_parts.StoreSetup: Fields("has_leader max_lost_writes", signed_in="client"),
+    store_result.StoreReport: Fields("label rows", signed_in="client"),
+    store_result.FailureRow: Fields(
+        "question failure state run reason option writes_stopped resumed in_doubt after_rollback leaders "
+        "acknowledged lost reads stale_for back_after write_latency findings"
     ),
     plan_parts.Known: Fields("arrows calls open_steps answered try_duration"),
 }

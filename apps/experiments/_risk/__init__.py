@@ -39,7 +39,7 @@ class Risk:
         """Names what a confirmation is about."""
         name, names = self.store.name, [node.name for node in self.store.nodes]
         if not self.ends_all:
-            return f"the leader of {name}"
+            return f"the leader of {name}" if self.may_end_leader else f"a follower of {name}"
         return f"the only node of {name}" if len(names) == 1 else f"all nodes of {name} ({join(names)})"
 
     def __str__(self) -> str:
@@ -101,10 +101,19 @@ def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: 
 
 
 def confirmation(
-    request: HttpRequest, experiment: Experiment, target: TargetRow, back: str, verb: str = "Start"
+    request: HttpRequest,
+    experiment: Experiment,
+    target: TargetRow,
+    back: str,
+    verb: str = "Start",
+    *,
+    may_lose_data: bool = False,
 ) -> HttpResponse | None:
-    """Returns a page that sends the same form again, or None where there is nothing left to confirm."""
-    total = [risk for risk in risks(experiment, target) if risk.needs_confirmation]
+    """Returns a page that sends the same form again, or None where there is nothing left to confirm.
+
+    An assessment knows from the store's settings that its step `may_lose_data`.
+    """
+    total = [risk for risk in risks(experiment, target) if risk.needs_confirmation or may_lose_data]
     if not total or CONFIRMED in request.POST:
         return None
     fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]
