@@ -1,0 +1,64 @@
+"""The command line: plays each case where it sees no other process and no network, and prints the table."""
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from bench import survival
+from bench.survival._assessing import assess
+from bench.survival._cases import CASES
+from bench.survival._killing import kill_and_resume
+from bench.witness.clusters._cluster import run, wait_for
+from bench.witness.clusters._systems import Sentinel
+from engine import ROOT
+
+COLUMNS = "| case | headline | first result | all | median load | mistakes |\n|---|---|---|---|---|---|"
+KILLED = "sentinel-weak"
+
+
+def play(name: str, folder: Path, keep: Path, kills: int) -> bool:
+    os.environ["CHAOSBOARD_STATE"] = str(keep / "state")
+    folder.chmod(0o755)
+    keep.mkdir(parents=True, exist_ok=True)
+    run("ip link set lo up")
+    cluster = CASES[name].system(folder)
+    cluster.up()
+    wait_for(cluster.is_ready)
+    if kills and isinstance(cluster, Sentinel):
+        return kill_and_resume(cluster, kills, keep)
+    return assess(name, CASES[name], keep)
+
+
+def in_namespaces(name: str, keep: Path | None, kills: int) -> bool:
+    with (
+        tempfile.TemporaryDirectory(prefix="cbs") as folder,
+        CASES[name].system(Path(folder)).namespaces() as enter,
+    ):
+        kept = Path(keep or folder).resolve() / name
+        command = [sys.executable, "-m", survival.__name__, name, "--inside", folder, "--keep", str(kept)]
+        return not subprocess.run([*enter, *command, f"--kills={kills}"], cwd=ROOT).returncode
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser("python -m bench.survival", description=survival.__doc__)
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(CASES))
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the reports, outputs and runs here")
+    parser.add_argument("--kills", type=int, default=0, metavar="N", help=f"kill the assessment of {KILLED}")
+    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
+    args = parser.parse_args()
+    if unknown := set(args.names) - set(CASES):
+        parser.error(f"No case is called {min(unknown)}. Choose from {', '.join(CASES)}.")
+    if args.inside:
+        return int(not play(args.names[0], args.inside, args.keep, args.kills))
+    if args.kills:
+        return int(not in_namespaces(KILLED, args.keep, args.kills))
+    print(COLUMNS, flush=True)
+    results = [in_namespaces(name, args.keep, 0) for name in args.names or CASES]
+    return int(not all(results))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,34 @@
+"""Weak and safe settings of each cluster, with what an assessment must find."""
+
+from typing import NamedTuple
+
+from bench.survival import _systems as own
+from bench.witness.clusters import _systems as witnessed
+from bench.witness.clusters._cluster import Cluster
+
+
+class Case(NamedTuple):
+    system: type[Cluster]
+    query: str = ""  # of the URL
+    expected: tuple[tuple[str, str], ...] = ()  # the kind of each finding, and a setting that its fix names
+    options: tuple[str, ...] = ()
+
+
+LOST, STALE = "lost-writes", "stale-read"
+CASES = {
+    "sentinel-weak": Case(witnessed.Sentinel, "", ((LOST, "WAIT 1"), (LOST, "appendonly yes"))),
+    "sentinel-safe": Case(own.DurableSentinel, "?wait=1"),
+    "galera-weak": Case(
+        own.WeakGalera, "", ((LOST, "innodb_flush_log_at_trx_commit=1"), (STALE, "wsrep_sync_wait=1"))
+    ),
+    "galera-safe": Case(own.SafeGalera),
+    "mongodb-weak": Case(own.MongoDb, "?w=1", ((LOST, "w: majority"),)),
+    "mongodb-safe": Case(own.MongoDb, "?w=majority"),
+    "patroni-weak": Case(witnessed.Patroni, "", ((LOST, "synchronous_mode: true"),)),
+    "patroni-safe": Case(own.SynchronousPatroni),
+    "kafka-weak": Case(own.Kafka, "?acks=1", ((LOST, "acks=all"),), ("--like", "weak")),
+    "kafka-safe": Case(own.Kafka, "", (), ("--like", "safe")),
+    "etcd": Case(own.Etcd),
+    "zookeeper": Case(own.ZooKeeper),
+    "nats": Case(witnessed.Nats),
+}

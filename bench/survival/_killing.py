@@ -1,0 +1,67 @@
+"""Kills the assessment of a Redis without persistence at random moments, and reads the servers with redis-py."""
+
+import os
+import random
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import redis
+
+from bench.survival._assessing import ASSESS
+from bench.witness.clusters._cluster import wait_for
+from bench.witness.clusters._systems import THREE, Sentinel
+
+KEYS = {f"order:{n}".encode(): str(n).encode() for n in range(1000)}
+MOMENTS = (3.0, 22.0)  # seconds after a start
+
+
+def kill_and_resume(cluster: Sentinel, kills: int, folder: Path) -> bool:
+    """The assessment has no consent to lose data, so all keys must stay."""
+    nodes = [redis.Redis(port=6380 + n, socket_timeout=1) for n in THREE]
+    nodes[0].mset(KEYS)
+    options, whole, ended = ["--yes"], 0, 0
+    with (folder / "output.txt").open("w") as output:
+        for number in range(1, kills + 1):
+            while _ends_before_kill(cluster.url, options, output.fileno()):
+                options, ended = ["--yes"], ended + 1
+            began, options = time.monotonic(), ["--resume"]
+            wait_for(lambda: cluster.is_ready() and _has_one_primary(nodes))
+            has_keys = all(_has_keys(node) for node in nodes)
+            whole += has_keys
+            state = "all keys" if has_keys else "LOST KEYS"
+            print(f"kill {number}: whole after {time.monotonic() - began:.1f} s, {state}", flush=True)
+        status = subprocess.call([*ASSESS, cluster.url, "--resume"], stdout=output, stderr=output)
+    wait_for(cluster.is_ready)
+    left = max(node.dbsize() for node in nodes) - len(KEYS)
+    is_unchanged = all(_has_keys(node) for node in nodes)
+    print(
+        f"Whole after {whole} of {kills} kills. {ended + 1} assessments ended, the last with status {status}. "
+        f"Keys {'unchanged' if is_unchanged else 'CHANGED'}, test keys left: {left}."
+    )
+    return whole == kills and is_unchanged and not left and status in (0, 1)
+
+
+def _ends_before_kill(url: str, options: list[str], output: int) -> bool:
+    with subprocess.Popen(
+        [*ASSESS, url, *options], stdout=output, stderr=output, start_new_session=True
+    ) as process:
+        try:
+            process.wait(random.uniform(*MOMENTS))
+        except subprocess.TimeoutExpired:
+            os.killpg(process.pid, signal.SIGKILL)
+            return False
+    return True
+
+
+def _has_one_primary(nodes: list[redis.Redis]) -> bool:
+    return sorted(node.info().get("master_link_status", "primary") for node in nodes) == [
+        "primary",
+        "up",
+        "up",
+    ]
+
+
+def _has_keys(node: redis.Redis) -> bool:
+    return node.mget(list(KEYS)) == list(KEYS.values())

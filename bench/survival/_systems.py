@@ -1,0 +1,136 @@
+"""The clusters that the witness lacks or runs in containers, and the forms with other settings."""
+
+from pathlib import Path
+from typing import Any
+
+import pymongo
+
+from bench.witness.clusters import _systems
+from bench.witness.clusters._cluster import Cluster, get, run, wait_for
+from bench.witness.clusters._systems import THREE
+from engine.json_object import Json
+from engine.lab.programs import ETCD, JAVA, ZOOKEEPER
+from engine.lab.systems import kafka, zookeeper
+from engine.lab.systems.mongodb import MONGOD
+
+
+class DurableSentinel(_systems.Sentinel):
+    def _start(self, name: str, settings: list[str], options: str = "") -> None:
+        durable = [] if options else ["appendonly yes", "appendfsync always"]
+        super()._start(name, [*settings, *durable], options)
+
+
+class WeakGalera(_systems.Galera):
+    SETTINGS = _systems.Galera.SETTINGS + "innodb_flush_log_at_trx_commit=0\n"
+
+
+class SafeGalera(_systems.Galera):
+    SETTINGS = _systems.Galera.SETTINGS + "innodb_flush_log_at_trx_commit=1\nwsrep_sync_wait=1\n"
+
+
+class SynchronousPatroni(_systems.Patroni):
+    def settings(self, n: int) -> Json:
+        settings = super().settings(n)
+        settings["bootstrap"]["dcs"] |= {"synchronous_mode": True, "synchronous_mode_strict": True}
+        return settings
+
+
+class Etcd(Cluster):
+    """https://etcd.io/docs/v3.4/op-guide/clustering/"""
+
+    url = "etcd://127.0.0.1:2371"
+
+    def up(self) -> None:
+        members = ",".join(f"n{n}=http://127.0.0.1:238{n}" for n in THREE)
+        for n in THREE:
+            clients, peers = f"http://127.0.0.1:237{n}", f"http://127.0.0.1:238{n}"
+            self.start(
+                self.directory(f"n{n}"),
+                f"{ETCD.get()} --name n{n} --data-dir data --initial-cluster {members} "
+                f"--listen-client-urls {clients} --advertise-client-urls {clients} "
+                f"--listen-peer-urls {peers} --initial-advertise-peer-urls {peers}",
+            )
+
+    def is_ready(self) -> bool:
+        return all(get(f"127.0.0.1:237{n}/health")["health"] == "true" for n in THREE)
+
+
+class MongoDb(Cluster):
+    """https://www.mongodb.com/docs/manual/tutorial/deploy-replica-set-for-testing/"""
+
+    url = "mongodb://127.0.0.1:27011/app"
+
+    def up(self) -> None:
+        for n in THREE:
+            self.start(self.directory(f"n{n}"), f"{MONGOD.get()} --replSet rs0 --port 2701{n} --dbpath .")
+        members = [{"_id": n, "host": f"127.0.0.1:2701{n}"} for n in THREE]
+        wait_for(lambda: self._command("replSetInitiate", {"_id": "rs0", "members": members}))
+
+    def _command(self, *command: Any) -> Any:
+        with pymongo.MongoClient[Json]("127.0.0.1:27011", directConnection=True) as client:
+            return client.admin.command(*command)
+
+    def is_ready(self) -> bool:
+        states = {member["stateStr"] for member in self._command("replSetGetStatus")["members"]}
+        return states == {"PRIMARY", "SECONDARY"}
+
+
+class ZooKeeper(Cluster):
+    """https://zookeeper.apache.org/doc/r3.8.0/zookeeperStarted.html#sc_RunningReplicatedZooKeeper"""
+
+    url = "zookeeper://127.0.0.1:2181"
+
+    def up(self) -> None:
+        members = [f"server.{n}=127.0.0.1:288{n}:388{n};218{n}" for n in THREE]
+        jars = ":".join((ZOOKEEPER.get(), *zookeeper.EXTRA_JARS))
+        for n in THREE:
+            directory = self.directory(f"n{n}")
+            (directory / "myid").write_text(str(n))
+            timing = ["tickTime=2000", "initLimit=5", "syncLimit=2"]
+            own = [f"dataDir={directory}", f"admin.serverPort={8079 + n}"]
+            (directory / "zoo.cfg").write_text("\n".join([*timing, *own, *members]))
+            self.start(
+                directory, f"{JAVA.get()} {' '.join(zookeeper.FLAGS)} -cp {jars} {zookeeper.MAIN} zoo.cfg"
+            )
+
+    def is_ready(self) -> bool:
+        return not any(get(f"127.0.0.1:{8079 + n}/commands/srvr")["error"] for n in THREE)
+
+
+class Kafka(Cluster):
+    """https://kafka.apache.org/41/documentation.html#kraft, with the topics `weak` and `safe`."""
+
+    url = "kafka://127.0.0.1:9091"
+
+    def up(self) -> None:
+        for n in THREE:
+            file = self.directory(f"n{n}") / "server.properties"
+            file.write_text(
+                "".join(f"{key}={value}\n" for key, value in self._settings(n, file.parent).items())
+            )
+            self._java(
+                "kafka.tools.StorageTool", "format", "--cluster-id=b2YgdGhlIGJlbmNobWFyaw", f"--config={file}"
+            )
+            self.start(file.parent, " ".join(kafka.java("kafka.Kafka", str(file), heap=256 << 20)))
+        for name, in_sync in (("weak", 1), ("safe", 2)):
+            options = f"--topic {name} --replication-factor 3 --config min.insync.replicas={in_sync}"
+            wait_for(lambda options=options: self._topics(f"--create --if-not-exists {options}") is not None)
+
+    def _settings(self, n: int, directory: Path) -> Json:
+        return kafka.SMALL | {
+            "node.id": n,
+            "process.roles": "broker,controller",
+            "controller.quorum.voters": ",".join(f"{i}@127.0.0.1:919{i}" for i in THREE),
+            "listeners": f"PLAINTEXT://127.0.0.1:909{n},CONTROLLER://127.0.0.1:919{n}",
+            "controller.listener.names": "CONTROLLER",
+            "log.dirs": directory / "data",
+        }
+
+    def _java(self, *words: str) -> str:
+        return run(" ".join(kafka.java(*words)))
+
+    def _topics(self, options: str) -> str:
+        return self._java("org.apache.kafka.tools.TopicCommand", "--bootstrap-server=127.0.0.1:9091", options)
+
+    def is_ready(self) -> bool:
+        return not self._topics("--describe --under-replicated-partitions").strip()
