@@ -17,6 +17,7 @@ from engine.wire import WireError
 from engine.wire.amqp import QUEUE_PREFIX, Channel
 
 TYPES = ("quorum", "classic")  # that the workload can declare
+PROBED = "chaosboard"  # the queue whose leader the probe shows by default
 COLUMNS = "name,vhost,type,durable,exclusive,members,messages,messages_persistent"
 API_TIMEOUT = TIMEOUT - 1.0  # seconds
 
@@ -57,12 +58,16 @@ class RabbitmqReader(Reader[Facts]):
     def _in_vhost(self, facts: Facts) -> dict[str, Json]:
         return {queue["name"]: queue for queue in facts.queues or () if queue["vhost"] == self._vhost}
 
-    def names(self, answer: Facts) -> Collection[str]:
-        return [
-            name
-            for name, queue in self._in_vhost(answer).items()
+    def _types(self, facts: Facts) -> dict[str, str]:
+        """Of the queues that can be copied, by name."""
+        return {
+            name: queue["type"]
+            for name, queue in self._in_vhost(facts).items()
             if queue.get("type") in TYPES and not queue.get("exclusive") and not name.startswith("amq.")
-        ]
+        }
+
+    def names(self, answer: Facts) -> Collection[str]:
+        return self._types(answer).keys() - {PROBED}
 
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts = first(answers) or Facts(None)
@@ -86,8 +91,7 @@ class RabbitmqReader(Reader[Facts]):
         return options, f"{words}, like the queue {self.like}"
 
     def _usual(self, facts: Facts) -> tuple[Json, str]:
-        queues = self._in_vhost(facts)
-        types = {queues[name]["type"] for name in self.names(facts)}
+        types = set(self._types(facts).values())
         if len(types) == 1:
             chosen, source = types.pop(), "the type of all existing queues"
         elif facts.default_type in TYPES:

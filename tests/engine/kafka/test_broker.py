@@ -11,10 +11,11 @@ from unittest import mock
 
 import pytest
 from aiokafka import AIOKafkaProducer
+from aiokafka.admin import NewTopic
 
 from engine import inspection, kinds
 from engine.clients import LIFETIME, Failed
-from engine.errors import Refused
+from engine.errors import BadInput, Refused
 from engine.experiment import Experiment, destinations
 from engine.host import ports
 from engine.inspection import checks, protocols
@@ -41,6 +42,7 @@ from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.harness.priority import hurried
 from tests.support.runs import operations
+from tests.support.runs.leftovers import assert_removed_by_next_run, containers, run, usage
 from tests.support.runs.sessions import call, prepared
 from tests.support.runs.wardens import end_warden
 
@@ -264,3 +266,32 @@ def test_calls_to_another_listener_are_those_of_the_service(cluster: Cluster) ->
     advertised_addresses._seen.clear()
     with pytest.raises(Refused, match="Can't find all addresses of kafka: it wants a SASL login"):
         replace(step, destination=locked).addressed()
+
+
+def test_the_workload_copies_an_existing_topic(cluster: Cluster, tmp_path: Path) -> None:
+    async def create() -> None:
+        async with kafka.admin(cluster) as admin:
+            await admin.create_topics(
+                [NewTopic("copied", 1, 1, topic_configs={"unclean.leader.election.enable": "true"})]
+            )
+
+    asyncio.run(create())
+    what = cluster.document()
+    until(lambda: "copied" in containers(what)[1])
+    assert usage(what).options == {"acks": "all", "replication_factor": 1}
+    found = usage(what, "copied")
+    assert found.options == {
+        "acks": "all",
+        "replication_factor": 1,
+        "min_insync_replicas": 1,
+        "unclean_election": True,
+    }
+    with pytest.raises(BadInput, match="has no topic absent"):
+        usage(what, "absent")
+    with pytest.raises(Refused, match="refuses the user or the password"):
+        usage({**what, "connection": {**what["connection"], "password": "wrong"}})
+    run(tmp_path, what, "queue", client={"keep": True})
+    assert not [name for name in containers(what)[1] if name.startswith("chaosboard.workload.")]
+    assert_removed_by_next_run(
+        tmp_path, what, lambda: asyncio.run(kafka.topics(cluster)), "queue", client=found.options
+    )

@@ -10,6 +10,7 @@ import trustme
 from pymongo import MongoClient
 
 from engine import drivers
+from engine.clients._usage import Volatile
 from engine.errors import Refused
 from engine.faults.transfer_leader import TransferLeader
 from engine.inspection.checks import ask
@@ -22,6 +23,7 @@ from tests.engine.journeys.test_effects import FOUND, LISTED, read
 from tests.support.databases.logins import service
 from tests.support.databases.mongodb import PASSWORD, secured
 from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.leftovers import assert_removed_by_next_run, usage
 from tests.support.runs.sessions import call, prepared
 
 pytestmark = pytest.mark.systems
@@ -147,3 +149,15 @@ async def test_a_server_that_names_no_mechanism_gets_sha_1_at_each_source(
     with wire.Mongodb(node.host, node.port, node.connection) as client:
         await client.hello()
         assert client.login == (source, "SCRAM-SHA-1")
+
+
+def test_the_usage_needs_the_login_and_the_next_run_removes_a_collection(
+    server: Server, tmp_path: Path
+) -> None:
+    with pytest.raises(Refused, match="refuses the user or the password"):
+        usage(server.service(password="wrong"))
+    what = server.service(database="shop", user="old", options={"journal": "true"})
+    found = usage(what)
+    assert found.words == "`journal: true`, as the URL says, and the server's default write concern, `w: 1`"
+    assert usage(server.service()).volatile is Volatile.NONE
+    assert_removed_by_next_run(tmp_path, what, server.root.shop.list_collection_names, client=found.options)

@@ -13,6 +13,7 @@ from engine import history, inspection
 from engine.calls import Call, DataSpec
 from engine.clients import Failed, Unknown
 from engine.clients.opensearch import Opensearch as Client
+from engine.errors import BadInput
 from engine.experiment import Experiment
 from engine.experiment.templates.data_directory import data_directory
 from engine.inspection.discovery import described
@@ -32,6 +33,7 @@ from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs import operations
 from tests.support.runs.copies import copies, gone, leader_of_data
+from tests.support.runs.leftovers import assert_removed_by_next_run, containers, usage
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -235,3 +237,15 @@ def test_without_a_replica_and_with_an_asynchronous_translog_they_are_lost(clust
     assert result.operations.lost > 0
     assert "acknowledged writes were lost" in result.headline
     assert "index.translog.durability: request" in advice(result, "opensearch", ())[0].code
+
+
+def test_the_usage_is_that_of_an_existing_index(cluster: Cluster, own: httpx.Client, tmp_path: Path) -> None:
+    settings = {"number_of_shards": 2, "number_of_replicas": 0, "translog.durability": "async"}
+    own.put("/orders", json={"settings": settings}).raise_for_status()
+    what = cluster.document()
+    found = usage(what, "orders")
+    assert found.words == "2 shards, 0 replicas and `translog.durability: async`, as the index orders has"
+    assert containers(what) == ("index", ["orders"])
+    with pytest.raises(BadInput, match="It has orders"):
+        usage(what, "order")
+    assert_removed_by_next_run(tmp_path, what, lambda: indexes(own), client=found.options)

@@ -26,6 +26,8 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from engine.checkers.at_least_once import AtLeastOnce
+from engine.clients._usage import Volatile
+from engine.errors import Refused
 from engine.host import ports
 from engine.inspection import certificates
 from engine.inspection.discovery import described, discover
@@ -43,6 +45,7 @@ from engine.wire import NO_TLS, WANTS_CERTIFICATE, WANTS_PASSWORD, WANTS_TLS, WR
 from tests.engine.workloads.test_workloads import assert_whole, recorded
 from tests.support.databases.logins import Authority, ask, service, started
 from tests.support.harness.deadline import DEADLINE, until
+from tests.support.runs.leftovers import usage
 
 pytestmark = pytest.mark.systems
 LOGIN = {"user": "app", "password": "app-pw"}
@@ -547,3 +550,53 @@ async def test_a_store_over_https(authority: Authority, tmp_path: Path) -> None:
         what = service("http", port, tls=True, ca=authority.ca, path="/health", **LOGIN)
         assert_whole("kv", await recorded(tmp_path, "kv", what, client=paths))
         assert "wants a login" in await ask(port, tls=True, ca=authority.ca, path="/health")
+
+
+# Logins with which no workload can run
+
+
+def refusal(kind: str, port: int, **connection: Any) -> str:
+    with pytest.raises(Refused) as refused:
+        usage(service(kind, port, **connection))
+    return refused.value.message
+
+
+def test_postgres_refuses_a_workload(postgres: int) -> None:
+    with connect("127.0.0.1", postgres) as connection:
+        connection.execute("ALTER ROLE plain NOSUPERUSER; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+        try:
+            assert "can't create a table" in refusal("postgres", postgres, user="plain", password="plain-pw")
+        finally:
+            connection.execute("ALTER ROLE plain SUPERUSER")
+    assert WANTS_PASSWORD in refusal("postgres", postgres, user="app")
+    assert '"absent" does not exist' in refusal("postgres", postgres, **LOGIN, database="absent")
+
+
+def test_mariadb_refuses_a_workload(mariadb: int) -> None:
+    assert WRONG_PASSWORD in refusal("mariadb", mariadb, user="plain", password="wrong")
+    assert "has 0 databases" in refusal("mariadb", mariadb, user="plain", password="plain-pw")
+    assert "no database absent" in refusal(
+        "mariadb", mariadb, **LOGIN, tls=True, verify=False, database="absent"
+    )
+
+
+def test_etcd_refuses_a_workload(etcd: tuple[int, int]) -> None:
+    assert WANTS_PASSWORD in refusal("etcd", etcd[0])
+    assert WRONG_PASSWORD in refusal("etcd", etcd[0], user="root", password="wrong")
+    assert usage(service("etcd", etcd[0], user="root", password="app-pw")).read_from == "leader"
+
+
+def test_rabbitmq_refuses_a_workload(rabbitmq: tuple[int, int, int]) -> None:
+    assert "wants a login" in refusal("rabbitmq", rabbitmq[0])
+    assert "virtual host" in refusal("rabbitmq", rabbitmq[0], **LOGIN, database="absent")
+    assert (
+        usage(service("rabbitmq", rabbitmq[0], **LOGIN, options={"management_port": "1"})).volatile
+        is Volatile.ANY_NODE
+    )
+
+
+def test_nats_refuses_a_workload_without_jetstream() -> None:
+    (port,) = ports.choose(1)
+    with started([NATS.get(), "-a", "127.0.0.1", "-p", str(port), "--user", "app", "--pass", "app-pw"], port):
+        assert "wants a login" in refusal("nats", port)
+        assert "JetStream is off" in refusal("nats", port, **LOGIN)

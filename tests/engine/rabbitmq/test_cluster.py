@@ -19,6 +19,7 @@ from engine import inspection, samples
 from engine.calls import Call, DataSpec
 from engine.clients import Failed
 from engine.clients import rabbitmq as client
+from engine.clients._usage import Volatile
 from engine.clock import now_ns
 from engine.experiment import Experiment
 from engine.experiment.templates import templates
@@ -42,6 +43,7 @@ from tests.support.harness.patience import bear_stalls
 from tests.support.harness.priority import hurried
 from tests.support.runs import operations
 from tests.support.runs.copies import gone, leader_of_data
+from tests.support.runs.leftovers import assert_removed_by_next_run, containers, usage
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -261,3 +263,23 @@ def test_discovery_offers_one_service(cluster: Cluster, monkeypatch: pytest.Monk
         return [(one.kind, {node.address for node in one.nodes}) for one in services if one.kind != "worker"]
 
     until(lambda: offered() == [("rabbitmq", {node.address for node in cluster.nodes})])
+
+
+def test_the_workload_copies_an_existing_queue(cluster: Cluster, tmp_path: Path) -> None:
+    what = service(cluster).to_dict()
+    with witness(cluster) as channel:
+        arguments = {"x-queue-type": "quorum", "x-quorum-initial-group-size": 2}
+        channel.queue_declare("orders", durable=True, auto_delete=False, arguments=arguments)
+        try:
+            found = usage(what, "orders")
+            assert found.options == {"queue_type": "quorum", "durable": True, "members": 2}
+            assert (usage(what).options, found.volatile) == ({"queue_type": "quorum"}, Volatile.NONE)
+            channel.queue_declare("mails", durable=True, auto_delete=False)
+            until(lambda: usage(what).volatile is Volatile.NONE)
+            channel.basic_publish(amqp.Message("transient"), routing_key="mails")
+            until(lambda: "mails holds transient messages" in usage(what).why_volatile)
+            assert containers(what) == ("queue", ["mails", "orders"])
+            assert_removed_by_next_run(tmp_path, what, lambda: queues(cluster), "queue", client=found.options)
+        finally:
+            channel.queue_delete("orders")
+            channel.queue_delete("mails")

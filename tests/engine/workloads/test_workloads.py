@@ -8,12 +8,17 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import httpx
+import nats
 import psutil
 import pytest
+from kazoo.client import KazooClient
 
 from engine import inspection
-from engine.calls import Call
+from engine.calls import Call, DataSpec
 from engine.checkers import REGISTRY as CHECKERS
+from engine.clients._usage import Volatile
+from engine.clients.ceph_mon import CephMon as CephMonClient
 from engine.errors import BadInput
 from engine.experiment import compatibility
 from engine.history import History, read
@@ -29,9 +34,11 @@ from engine.target import Target
 from engine.verdict import Verdict
 from engine.workloads import REGISTRY as WORKLOADS
 from tests.support.databases import postgres
+from tests.support.databases.mysql import sql
 from tests.support.databases.systems import running
-from tests.support.harness.deadline import until_async
+from tests.support.harness.deadline import DEADLINE, until, until_async
 from tests.support.runs.copies import persisted
+from tests.support.runs.leftovers import assert_removed_by_next_run, containers, run, usage
 from tests.support.runs.run_processes import target
 from tests.support.runs.sessions import prepared
 
@@ -116,6 +123,15 @@ async def test_what_replicas_answer_comes_from_every_node(tmp_path: Path, etcd_c
 
 
 @pytest.mark.systems
+def test_the_next_run_removes_keys_of_etcd_with_their_lease(tmp_path: Path, etcd_cluster: Any) -> None:
+    def leases() -> list[str]:
+        url = f"http://{etcd_cluster.nodes[0].address}/v3/lease/leases"
+        return [lease["ID"] for lease in httpx.post(url, json={}, trust_env=False).json().get("leases", ())]
+
+    assert_removed_by_next_run(tmp_path, etcd_cluster.document(), leases)
+
+
+@pytest.mark.systems
 async def test_a_pinned_client_never_leaves_its_node(tmp_path: Path, etcd_cluster: Any) -> None:
     history = await recorded(
         tmp_path, "register", etcd_cluster.document(), placement="pinned", clients=3, keys=1
@@ -184,6 +200,20 @@ async def test_on_postgres(name: str, tmp_path: Path, pair: postgres.Pair) -> No
     assert tables(pair) == 0
 
 
+@pytest.mark.systems
+def test_postgres_is_used_with_its_own_defaults_and_the_settings_of_the_url(
+    tmp_path: Path, pair: postgres.Pair
+) -> None:
+    leader, follower = pair.roles()
+    pair.order(leader, "CREATE SCHEMA app", "CREATE UNLOGGED TABLE carts (id int)")
+    until(lambda: pair.ask(follower, "SELECT to_regclass('carts')::text"))
+    what = {**pair.target.to_dict(), "connection": {"options": {"options": "-c search_path=app"}}}
+    found = usage(what)
+    assert (found.options["isolation"], found.volatile) == ("read-committed", Volatile.LEADER)
+    query = "SELECT array_agg(tablename::text) FROM pg_tables WHERE schemaname = 'app'"
+    assert_removed_by_next_run(tmp_path, what, lambda: pair.ask(leader, query) or (), client=found.options)
+
+
 @pytest.fixture(scope="module")
 def keeper(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """One of the systems in which an object is kept under its key."""
@@ -197,6 +227,49 @@ def keeper(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
 async def test_on_what_keeps_objects_under_their_keys(name: str, tmp_path: Path, keeper: Cluster) -> None:
     many = {} if name == "set" else {"keys": 50}
     assert_whole(name, await recorded(tmp_path, name, keeper.document(), **many))
+
+
+@pytest.mark.systems
+@pytest.mark.parametrize("keeper", KEEPERS, indirect=True)
+def test_a_keeper_is_used_as_its_application_does(tmp_path: Path, keeper: Cluster) -> None:
+    (_uses_nats if keeper.document()["kind"] == "nats" else _uses_zookeeper)(tmp_path, keeper)
+
+
+def _uses_nats(folder: Path, cluster: Cluster) -> None:
+    async def ask(act: Any) -> Any:
+        async with await nats.connect(f"nats://{cluster.nodes[0].address}") as connection:
+            return await act(connection.jetstream(timeout=DEADLINE))
+
+    def streams() -> list[tuple[str, str, int]]:
+        configs = [each.config for each in asyncio.run(ask(lambda context: context.streams_info()))]
+        return [(config.name, config.storage, config.num_replicas) for config in configs]
+
+    what = cluster.document()
+    assert (usage(what).options["replicas_of"], usage(what).volatile) == (3, Volatile.NONE)
+    asyncio.run(ask(lambda context: context.add_stream(name="ORDERS", storage="memory", num_replicas=1)))
+    found = usage(what, "ORDERS")
+    assert (found.words, found.volatile) == (
+        "1 replica and memory storage, as the stream ORDERS has",
+        Volatile.ANY_NODE,
+    )
+    with pytest.raises(BadInput, match="It has ORDERS"):
+        usage(what, "orders")
+    run(folder, what, removes=False, client=found.options)
+    assert [stream[1:] for stream in streams()] == [("memory", 1)] * 2
+    assert containers(what) == ("stream", ["ORDERS"])
+    run(folder, what, client=found.options)
+    assert streams() == [("ORDERS", "memory", 1)]
+
+
+def _uses_zookeeper(folder: Path, cluster: Cluster) -> None:
+    client = KazooClient(cluster.nodes[0].address)
+    client.start(DEADLINE)
+    try:
+        client.ensure_path("/chaosboard/other")
+        assert_removed_by_next_run(folder, cluster.document(), lambda: client.get_children("/chaosboard"))
+    finally:
+        client.stop()
+        client.close()
 
 
 @pytest.fixture(scope="module")
@@ -221,6 +294,16 @@ async def test_a_replica_of_ceph_is_read_at_that_monitor(ceph_mon):
             assert {each.raddr.port for each in sockets if each.raddr} == {node.port}
 
 
+@pytest.mark.systems
+def test_the_next_run_removes_config_keys_of_ceph(tmp_path: Path, ceph_mon: Cluster) -> None:
+    async def keys() -> list[str]:
+        everything = CephMonClient().open(Target.from_dict(ceph_mon.document()), DataSpec("kv", "chaosboard"))
+        async with everything.session(0) as session:
+            return await persisted(session.keys)
+
+    assert_removed_by_next_run(tmp_path, ceph_mon.document(), lambda: asyncio.run(keys()), "register", keys=2)
+
+
 @pytest.fixture(scope="module")
 def mariadb(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     yield from running(Mariadb(), tmp_path_factory.mktemp("mariadb"))
@@ -233,3 +316,18 @@ async def test_on_mariadb(name: str, tmp_path: Path, mariadb: Cluster) -> None:
     what = mariadb.document()
     assert await asyncio.to_thread(lambda: inspection.check(Target.from_dict(what)).nodes[0].reachable)
     assert_whole(name, await recorded(tmp_path, name, what, client=client))
+
+
+@pytest.mark.systems
+def test_mariadb_is_used_with_its_own_isolation_level(tmp_path: Path, mariadb: Cluster) -> None:
+    what, node = mariadb.document(), mariadb.nodes[0]
+    assert usage(what).volatile is Volatile.NONE
+    sql(
+        node,
+        "SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED; CREATE TABLE lab.carts (id int) ENGINE=MEMORY",
+    )
+    found = usage(what)
+    assert (found.options, found.volatile) == ({"isolation": "read-committed"}, Volatile.ANY_NODE)
+    assert_removed_by_next_run(
+        tmp_path, what, lambda: [row[0] for row in sql(node, "SHOW TABLES IN lab")], client=found.options
+    )
