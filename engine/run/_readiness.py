@@ -50,13 +50,18 @@ class Readiness:
             checks = np.concatenate((checks, file.read()))
             checks = checks[checks["scheduled"] >= started]
             passes = all(_has_passed_for(checks, lane, fault.pause) for lane in lanes)
-            if passes and (not must_rejoin or node in self._nodes_with_leader()):
+            if passes and (not must_rejoin or self._has_rejoined(node)):
                 break
             if now_ns() > deadline:
                 problem = "did not rejoin its cluster" if passes else "did not pass its checks"
                 return f"{node} {problem} within {limit(fault.back_within, 'duration')}"
             time.sleep(POLL_INTERVAL)  # until the prober has written more checks
         return ""
+
+    def _has_rejoined(self, node: str) -> bool:
+        """If only the leader named a leader before, the node can't name one once it is a follower."""
+        informed = self._nodes_with_leader()
+        return node in informed or (self._members == {node} and bool(informed))
 
     def _nodes_with_leader(self) -> set[str]:
         latest = {view["node"]: view for view in LineTail(self._directory / "leaders.jsonl").read()}
