@@ -4,6 +4,7 @@ from typing import Any, ClassVar
 
 from engine.checkers import Checker, of_key, shown
 from engine.checkers._live_counts import StaleElements
+from engine.clock import NS
 from engine.history import History
 from engine.history.online import OnlineChecker
 from engine.history.set_elements import Elements, elements
@@ -13,6 +14,7 @@ from engine.verdict import Finding, Judgement, Verdict
 NAME = "set"
 EXPECTED = "every acknowledged write is in the last read"
 MAX_FINDINGS = 10_000
+MAX_WITH_OPERATIONS = 8  # findings of one kind. Each read has the whole set, so more would take megabytes
 WHYS = {
     "stale": "it was acknowledged before this read, which lacks it",
     "resurrected": "it was read, then it was gone, then it was there again",
@@ -69,17 +71,21 @@ def _findings(key: Any, result: Elements) -> list[Finding]:
     for element in result.unexpected:
         why = "its adding certainly failed" if element in result.failed else "no client added it"
         findings.append({"kind": "unexpected", **where, "element": element, "why": why, "index": index})
+    told = Counter[str]()
     for miss in result.missed:
-        findings.append(
-            {
-                "kind": miss.kind,
-                **where,
-                "element": miss.element,
-                "why": WHYS[miss.kind],
-                "index": miss.read.index,
-                "operations": [shown(miss.before), shown(miss.read)],
-            }
-        )
+        finding: Finding = {
+            "kind": miss.kind,
+            **where,
+            "element": miss.element,
+            "why": WHYS[miss.kind],
+            "index": miss.read.index,
+        }
+        if miss.kind != "vanished":
+            finding["stale_for"] = round((miss.read.invoked - (miss.before.completed or 0)) / NS, 6)
+        told[miss.kind] += 1
+        if told[miss.kind] <= MAX_WITH_OPERATIONS:
+            finding["operations"] = [shown(miss.before), shown(miss.read)]
+        findings.append(finding)
     findings += [{"kind": "duplicated", **where, "element": e, "index": index} for e in result.duplicated]
     return findings
 

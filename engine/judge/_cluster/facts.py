@@ -72,10 +72,11 @@ def _nodes_of(run: Recording, ops: Samples) -> tuple[str, ...]:
 def _with_staleness(run: Recording, cluster: Cluster, checks: Sequence[Judgement]) -> Cluster:
     """Without a limit, the run's own check of staleness lists no read."""
     is_measured = any(check.name == "staleness" and check.verdict is not Verdict.UNKNOWN for check in checks)
-    if not (is_measured and run.experiment.workload and run.history):
-        return cluster
-    checker = build(CHECKERS.get("staleness"), {"spec": run.experiment.workload[1].keeps, "versions": 0})
-    stale = checker.check(run.history).findings
+    if is_measured and run.experiment.workload and run.history:
+        checker = build(CHECKERS.get("staleness"), {"spec": run.experiment.workload[1].keeps, "versions": 0})
+        stale = checker.check(run.history).findings
+    else:
+        stale = [finding for check in checks for finding in check.findings if "stale_for" in finding]
     return replace(
         cluster,
         stale_for=max((float(read["stale_for"]) for read in stale), default=0.0),
