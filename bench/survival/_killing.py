@@ -15,6 +15,7 @@ from bench.witness.clusters._systems import THREE, Sentinel
 
 KEYS = {f"order:{n}".encode(): str(n).encode() for n in range(1000)}
 MOMENTS = (3.0, 22.0)  # seconds after a start
+PROBE = b"chaosboard:probe"  # the key of the health check, which expires
 
 
 def kill_and_resume(cluster: Sentinel, kills: int, folder: Path) -> bool:
@@ -34,7 +35,7 @@ def kill_and_resume(cluster: Sentinel, kills: int, folder: Path) -> bool:
             print(f"kill {number}: whole after {time.monotonic() - began:.1f} s, {state}", flush=True)
         status = subprocess.call([*ASSESS, cluster.url, "--resume"], stdout=output, stderr=output)
     wait_for(cluster.is_ready)
-    left = max(node.dbsize() for node in nodes) - len(KEYS)
+    left = max(len({*node.keys()} - {*KEYS, PROBE}) for node in nodes)
     is_unchanged = all(_has_keys(node) for node in nodes)
     print(
         f"Whole after {whole} of {kills} kills. {ended + 1} assessments ended, the last with status {status}. "

@@ -60,19 +60,12 @@ def reads(result: Result) -> Reads:
     stale_for = result.cluster.stale_for if result.cluster else 0.0
     stale = tuple(filter(is_stale_read, anomalies))
     if stale or stale_for:
-        return Reads(STALE, stale, max([stale_for, *map(_age, stale)]))
+        return Reads(STALE, stale, stale_for)
     if wrong := tuple(each for each in anomalies if each["kind"] != "vanished"):
         return Reads(WRONG, wrong)
     if anomalies:
         return Reads(UNCOMMITTED, anomalies)
     return Reads(CORRECT if result.checks and result.checks[0].verdict is not Verdict.UNKNOWN else "")
-
-
-def _age(anomaly: Finding) -> float:
-    """Returns the seconds from the write of an element until the read that lacked it."""
-    if "element" not in anomaly or len(operations := anomaly.get("operations", ())) != 2:
-        return 0.0
-    return max(float(operations[1]["invoked"] - operations[0]["completed"]), 0.0)
 
 
 def why_not_recovered(result: Result) -> str:

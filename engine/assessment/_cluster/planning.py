@@ -20,6 +20,7 @@ from engine.json_object import Json
 from engine.target import Target
 from engine.text import uncapitalize
 
+SIMULATED = "memory"
 BASELINE = 2.0  # seconds
 CALM = 6.0  # seconds of the run without a fault
 START_AND_END = 9.0  # seconds of a run beside its baseline and its fault, with the usual recovery
@@ -44,8 +45,9 @@ class StorePlan(NamedTuple):
 
 
 def is_store(service: Target) -> bool:
-    """Sentinels hold no data, and an HTTP service must describe its requests."""
-    return service.kind in CLIENTS and not (lacks_requests(service) or service.connection.sentinel)
+    """Sentinels and simulated nodes hold no data, and an HTTP service must describe its requests."""
+    has_data = not service.connection.sentinel and service.kind != SIMULATED
+    return has_data and service.kind in CLIENTS and not lacks_requests(service)
 
 
 def plan(service: Target, options: Options, first_possible: FirstPossible, *, live: bool) -> StorePlan | None:

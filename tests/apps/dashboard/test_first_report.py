@@ -12,7 +12,6 @@ from django.urls import reverse
 
 from apps.dashboard import _setups
 from apps.dashboard.models import Setup
-from apps.experiments.models import Experiment
 from apps.journeys import services as journeys
 from apps.journeys.models import Journey
 from apps.targets.models import Target
@@ -81,7 +80,7 @@ def test_an_address_a_request_and_a_login_give_a_data_check_on_the_worker(cleanu
     assert (">Passed<" in tried, PASSWORD in tried) == (False, False)
 
 
-def test_one_node_of_a_cluster_gives_a_kill_of_its_leader_with_a_workload(cleanup):
+def test_one_node_of_a_cluster_gives_the_plan_of_its_assessment(cleanup):
     (port, url), (_, replica_url) = locked_store(cleanup), locked_store(cleanup)
     redis.Redis.from_url(url).config_set("repl-diskless-sync-delay", 0)
     replica, client = redis.Redis.from_url(replica_url), member("blue")
@@ -95,8 +94,7 @@ def test_one_node_of_a_cluster_gives_a_kill_of_its_leader_with_a_workload(cleanu
     assert "are not allowed to change" in find(member("red"), url).text
     assert Target.objects.get().nodes.count() == 2
 
-    choices = client.get(proposed).wsgi_request.GET.dict()
-    client.post(reverse("experiments:start"), {**choices, "schedule": "yes", "confirmed": "yes"})
-    document = Experiment.objects.get().current.document
-    assert (document["faults"][0]["kill"], document["expect"]["lost_writes"]) == ({"nodes": ["leader"]}, 0)
-    assert document["workload"]
+    page = client.get(proposed)
+    assert page.context["plan"].steps[0].document["workload"]
+    assert "has no append-only file" in page.text
+    assert PASSWORD not in page.text

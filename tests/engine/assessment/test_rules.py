@@ -117,8 +117,10 @@ def outcomes(kind, plan, run):
     return [name for name in ("signs", "cleared", "gaps") if getattr(checked, name)]
 
 
-# See below, test_each_call.py and test_refusals.py.
+# See below, test_each_call.py, test_refusals.py and test_stores.py.
 ELSEWHERE = (
+    "inconsistent-data",
+    "no-recovery",
     "nested-timeouts",
     "retry-refused",
     "wrong-status",

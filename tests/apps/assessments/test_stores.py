@@ -1,0 +1,124 @@
+"""The assessment of a store on the dashboard: its plan, its table, Verify fix, schedules and the API."""
+
+from dataclasses import replace
+
+import pytest
+
+from apps.assessments import services
+from apps.assessments.models import Assessment, Finding
+from apps.schedules.models import Schedule
+from apps.schedules.services import save_schedule
+from apps.targets.models import Target
+from engine.assessment import Options, Plan
+from tests.apps.assessments.test_schedules import fire
+from tests.support.records import stores
+from tests.support.rows import factories
+from tests.support.rows.stored_assessments import end
+
+CRASH = Options(only=("all-crash",), allow_data_loss=True)
+
+
+@pytest.fixture
+def orders(shop):
+    """A Redis whose settings can't be read, so that its data counts as only in memory."""
+    service = factories.target("orders")
+    Target.objects.filter(pk=service.pk).update(kind="redis")
+    return Target.objects.get(pk=service.pk)
+
+
+def perform(assessment, result_of=stores.weak, runs=20):
+    for _ in range(runs):
+        if run := services.current_run(assessment):
+            step = Plan.from_dict(assessment.plan).step(run.attempt.step)
+            workload = run.version.document["workload"]
+            end(run, result_of(replace(step, document=step.document | {"workload": workload})))
+    assessment.refresh_from_db()
+    return assessment
+
+
+@pytest.mark.slow
+def test_only_the_checkbox_allows_data_loss(orders, admin_client):
+    address = f"/services/{orders.pk}/assess/"
+    page = admin_client.get(f"{address}?allow_data_loss=on")
+    assert not any(step.may_lose_data for step in page.context["plan"].steps)
+    assert "This test can destroy existing data." in page.text
+    page = admin_client.post(address, {"allow_data_loss": "on"}, headers={"HX-Request": "true"})
+    assert "<b>May destroy the data of</b> orders." in page.text
+
+    harmless = [step.key for step in page.context["plan"].steps if not step.may_lose_data]
+    unseen = admin_client.post(address, {"allow_data_loss": "on", "offered": harmless, "step": harmless})
+    assert "the plan has a new step" in unseen.text
+    assert not Assessment.objects.exists()
+
+
+@pytest.mark.slow
+def test_the_table_fills_in_while_it_runs(orders, admin_client):
+    assessment = perform(services.begin(orders, Options(allow_data_loss=True), by="ada"), runs=2)
+    rows = admin_client.get(assessment.get_absolute_url()).context["failures"]
+    assert [row.result.text for row in rows[:4]] == ["Passed", "Passed", "Running", "Planned"]
+    assert rows[2].url == services.current_run(assessment).get_absolute_url()
+
+    page = admin_client.get(perform(assessment).get_absolute_url()).text
+    assert "<h1>orders loses writes when all nodes crash, and in 1 other case</h1>" in page
+    assert "Again, with <code>WAIT 1 1000</code>" in page
+    assert (page.count(">400 of 1,000<"), Finding.objects.count()) == (2, 2)
+    report = admin_client.get(f"/api/v1/assessments/{assessment.pk}/report/json").json()
+    assert [row["lost"] for row in report["store"]["rows"] if row["question"] == "leader-freeze"] == [
+        400,
+        0,
+    ]
+    for form in ("pdf", "markdown", "junit", "sarif"):
+        assert admin_client.get(f"/assessments/{assessment.pk}/report/{form}").status_code == 200
+
+
+@pytest.mark.slow
+def test_verify_fix_asks_again_before_it_can_destroy_data(orders, admin_client):
+    perform(services.begin(orders, CRASH, by="ada"))
+    row = Finding.objects.get()
+    api = f"/api/v1/findings/{row.pk}/verify"
+    assert "can destroy existing data" in admin_client.post(api).json()["error"]
+    assert "Data at risk" in admin_client.post(f"/findings/{row.pk}/again/").text
+    assert not row.checks.exists()
+
+    admin_client.post(f"/findings/{row.pk}/again/", {"confirmed": "yes"})
+    perform(row.checks.get())
+    assert (
+        admin_client.post(api, {"allow_data_loss": True}, content_type="application/json").status_code == 202
+    )
+    assert Finding.objects.get().state == "open"
+    perform(row.checks.first(), stores.sound)
+    assert Finding.objects.get().state == "closed"
+    assert "0 of 1,000 acknowledged writes lost" in admin_client.get(row.get_absolute_url()).text
+
+
+@pytest.mark.slow
+def test_the_objective_of_the_service_allows_a_loss(orders):
+    Target.objects.filter(pk=orders.pk).update(max_lost_writes=400)
+    perform(services.begin(orders, CRASH, by="ada"))
+    assert Finding.objects.get().is_risk
+
+
+@pytest.mark.slow
+def test_a_stored_schedule_writes_nothing_until_a_person_allows_it(orders, admin_client):
+    hourly = {"cron": "0 * * * *", "timezone": "UTC", "enabled": True}
+    schedule = save_schedule({**hourly, "service": "orders"}, by="ada")
+    Schedule.objects.update(agreed=[f"node-killed kills {orders.pk}"])  # as the last release stored it
+
+    def fired(hours):
+        assessment = fire(hours).assessment
+        services.stop(assessment, "ada")
+        return Plan.from_dict(assessment.plan)
+
+    plan = fired(1)
+    assert [step.asked for step in plan.steps] == [("node-killed",)]
+    assert not any("workload" in step.document for step in (*plan.steps, *plan.repairs))
+    assert "no data was checked" in Assessment.objects.get().report["headline"]
+    assert "Edit the schedule" in next(
+        gap.remedy for gap in plan.not_tested if gap.question == "leader-freeze"
+    )
+
+    address = f"/schedules/{schedule.pk}/edit/"
+    offered = {kill.label: kill.token for kill in admin_client.get(address).context["kills"]}
+    token = offered["Writes test data to orders (leader-freeze)"]
+    admin_client.post(address, {**hourly, "service": orders.pk, "offered": token, "agreed": token})
+    assert [step.asked for step in fired(4).steps] == [("leader-freeze",)]

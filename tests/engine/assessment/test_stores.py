@@ -1,0 +1,267 @@
+"""The assessment of a store: its plan, its consent, its findings and its table."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment import Plan, baseline, formats, planning
+from engine.assessment._commands import verification
+from engine.assessment.plan_parts import CHECK
+from engine.assessment.reporting import report
+from engine.assessment.result import Report
+from engine.errors import BadInput, Refused
+from engine.judge.cluster_result import Replica, Takeover, WritePause
+from engine.judge.result import Result
+from engine.target import Target
+from engine.verdict import Judgement, Verdict
+from tests.support.records.stores import INJECTED, changed, driven, losing, planned, sound, store, weak
+
+HARMLESS = ["no-failure", "follower-crash", "leader-freeze", "leader-partition"]
+CUT, CRASH = "lost-writes:orders:in-failover", "lost-writes:orders:in-crash"
+
+
+def asked(plan: Plan) -> list[str]:
+    return [question for step in plan.steps for question in step.asked]
+
+
+def assessed(result_of=sound, **options) -> Report:
+    plan = planned(allow_data_loss=True, **options)
+    return report(plan, driven(plan, result_of))
+
+
+def at(question: str, change):
+    return lambda step: change(sound(step)) if step.asked == (question,) else sound(step)
+
+
+def states(found: Report) -> dict[str, str]:
+    return {row.question: row.state for row in found.store.rows if row.state != "passed" and not row.option}
+
+
+def test_without_consent_no_question_ends_a_leader_that_has_its_data_in_memory():
+    plan = planned()
+    assert asked(plan) == HARMLESS
+    assert all("--allow-data-loss" in gap.remedy for gap in plan.not_tested)
+    assert not any(step.may_lose_data for step in plan.steps)
+    allowed = planned(allow_data_loss=True)
+    assert len(allowed.steps) == 9
+    assert [step.asked[0] for step in allowed.steps if not step.may_lose_data] == HARMLESS
+
+
+def test_a_store_on_disk_needs_consent_only_to_kill_most_nodes():
+    assert [gap.question for gap in planned(store(kind="etcd")).not_tested] == ["majority-down", "all-crash"]
+
+
+def test_a_single_server_gets_the_questions_that_apply_to_it():
+    titles = [step.title for step in planned(store(1, "etcd")).steps]
+    assert titles == ["No failure", "The server restarts", "The server crashes"]
+
+
+def test_an_http_service_is_a_store_only_if_it_describes_its_requests():
+    assert planned(store(kind="http")).store is None
+    requests = {"write": "PUT /kv/{key}", "read": "GET /kv/{key}"}
+    plan = planned(store(kind="http", connection={"requests": requests}))
+    assert [step.title for step in plan.steps[:2]] == ["No failure", "A node crashes"]
+    with pytest.raises(BadInput, match="has no topics"):
+        planned(store(kind="http"), like="orders")
+
+
+def test_the_options_of_the_url_reach_each_workload():
+    plan = planned(store(connection={"options": {"wait": "1"}}))
+    documents = [step.document for step in (*plan.steps, plan.step(CHECK))]
+    assert {each["client"]["wait"] for document in documents for each in document["workload"].values()} == {1}
+    assert "WAIT 1" in plan.store.client
+
+
+def test_what_elects_the_leader_gets_no_faults():
+    plan = planned(store(kind="postgres", depends_on=["etcd"]), replace(store(kind="etcd"), name="etcd"))
+    assert {step.service for step in plan.steps} == {"orders"}
+    assert "Assess etcd on its own." in [gap.remedy for gap in plan.not_tested]
+
+
+def test_the_health_checks_of_an_earlier_finding_can_still_be_selected():
+    plan = planned(only=("orders#leader-killed#",))
+    assert asked(plan) == ["leader-killed"]
+    assert "workload" not in plan.step(CHECK).document
+
+
+def test_without_test_data_the_headline_says_that_no_data_was_checked():
+    plan = planned(test_data=False)
+    assert "leader-killed" in asked(plan)
+    assert not any("workload" in step.document for step in (*plan.steps, *plan.repairs))
+    assert "no data was checked" in report(plan, []).headline
+
+
+def test_a_store_without_a_driver_does_not_pass():
+    plan = planned(store(has_driver=False))
+    assert asked(plan) == ["no-failure"]
+    found = report(plan, driven(plan))
+    assert found.verdict is Verdict.UNKNOWN
+    assert "orders has no driver." in [gap.reason for gap in found.not_tested]
+
+
+def test_a_cluster_without_a_leader_gets_no_question_about_one(monkeypatch):
+    monkeypatch.setattr(planning.failover, "is_leaderless", lambda service: True)
+    monkeypatch.setattr(planning.of_store, "usage_of", lambda *_, **__: planning.of_store.Usage())
+    nodes = [{"name": f"n{n}", "address": f"127.0.0.1:{n}", "driver": {"memory": {}}} for n in (1, 2, 3)]
+    service = Target.from_dict({"name": "orders", "kind": "mariadb", "nodes": nodes})
+    for options in (planning.Options(), planning.Options(test_data=False)):
+        faults = [
+            f
+            for step in planning.plan(service, [service], options=options).steps
+            for f in step.document["faults"]
+        ]
+        assert any("kill" in fault for fault in faults)
+        assert not {"leader", "follower"} & set(json.dumps(faults).replace("-", '"').split('"'))
+
+
+def test_a_sound_store_passes_with_one_sentence():
+    found = assessed()
+    assert (found.verdict, found.headline) == (Verdict.HELD, "orders lost no writes in 8 tested failures")
+    assert {each.kind: each.state for each in found.kinds if each.state != "clear"} == {}
+    assert Report.from_dict(json.loads(formats.as_json(found))) == found
+
+
+def test_the_table_fills_in_and_a_stopped_assessment_does_not_pass():
+    plan = planned(allow_data_loss=True)
+    found = report(plan, driven(plan)[:3])
+    assert [row.state for row in found.store.rows] == ["passed"] * 3 + ["planned"] * 6
+    assert found.verdict is Verdict.UNKNOWN
+    assert found.headline.startswith("Incomplete")
+
+
+def test_each_cause_of_a_loss_is_a_finding_with_its_own_fix():
+    found = assessed(weak)
+    fixes = {each.key: each.fix for each in found.findings}
+    assert fixes.keys() == {CUT, CRASH}
+    assert "WAIT 1" in fixes[CUT]
+    assert "`appendonly yes` (now `no`)" in fixes[CRASH]
+    assert found.headline == "orders loses writes when all nodes crash, and in 1 other case"
+    assert states(found) == {"leader-freeze": "failed", "all-crash": "failed"}
+
+
+def test_a_loss_that_a_client_option_prevents_is_repeated_with_it():
+    found = assessed(weak)
+    first, again = (row for row in found.store.rows if row.question == "leader-freeze")
+    assert (first.lost, again.lost, again.option, again.state) == (400, 0, "`WAIT 1 1000`", "passed")
+    assert sum(bool(row.option) for row in found.store.rows) == 1
+    assert not any(each.closes(finding) for each in found.cleared for finding in found.findings)
+    for text in (formats.short_text(found), formats.markdown(found)):
+        assert text.count("writes take 2") == 2
+
+
+def test_a_store_survives_the_loss_of_a_node_only_if_each_such_failure_passed():
+    found = assessed(at("all-crash", losing))
+    assert found.headline == "orders survives the loss of a node, but loses writes when all nodes crash"
+
+
+def test_a_loss_within_the_objective_is_a_risk():
+    for lost, is_risk in ((5, True), (6, False)):
+        found = assessed(at("all-crash", lambda result, lost=lost: losing(result, lost)), max_lost_writes=5)
+        assert [each.is_risk for each in found.findings] == [is_risk]
+        assert "lost no writes" not in found.headline
+
+
+def test_an_abort_or_a_busy_host_hides_no_loss():
+    def change(result: Result) -> Result:
+        return replace(losing(result), ending="aborted", doubt="this host was overloaded")
+
+    assert [each.key for each in assessed(at("all-crash", change)).findings] == [CRASH]
+
+
+def no_failover(result: Result, timeout: float, verdict: Verdict | None) -> Result:
+    judged = (Judgement("failover", verdict, "No failover within 7 s"),) if verdict else ()
+    result = replace(result, leader_changes=(), expectations=judged)
+    pause, takeovers = WritePause(INJECTED, 7.5), (Takeover("f0", "n1", 7.0),)
+    return changed(result, pause=pause, takeovers=takeovers, failover_timeout=timeout)
+
+
+def with_anomaly(result: Result, kind: str) -> Result:
+    return replace(result, checks=(Judgement("set", Verdict.VIOLATED, "", findings=[{"kind": kind}]),))
+
+
+def with_failed(result: Result, name: str, headline: str) -> Result:
+    return replace(result, expectations=(Judgement(name, Verdict.VIOLATED, headline),))
+
+
+def with_other_replica(result: Result) -> Result:
+    result = changed(result, replicas=(Replica("n3", "differs", 9),))
+    return with_failed(result, "replicas", "Replica n3 lacks 9 acknowledged writes")
+
+
+WEAKNESSES = {
+    "stale": ("no-failure", lambda r: with_anomaly(r, "stale"), "stale-read", True),
+    "uncommitted": ("leader-partition", lambda r: with_anomaly(r, "vanished"), "stale-read", True),
+    "duplicated": ("leader-crash", lambda r: with_anomaly(r, "duplicated"), "inconsistent-data", False),
+    "replica": ("leader-restart", with_other_replica, "inconsistent-data", False),
+    "not back": (
+        "all-crash",
+        lambda r: with_failed(r, "nodes recovered", "Not recovered: n2"),
+        "no-recovery",
+        False,
+    ),
+    "broken failover": (
+        "leader-crash",
+        lambda r: no_failover(r, 5.0, Verdict.VIOLATED),
+        "single-point",
+        False,
+    ),
+    "no failover": ("leader-crash", lambda r: no_failover(r, 0.0, None), "single-point", True),
+    "needed follower": (
+        "follower-crash",
+        lambda r: changed(r, pause=WritePause(INJECTED, 7.5), failover_timeout=5.0),
+        "single-point",
+        False,
+    ),
+    "slow": ("rolling-restart", lambda r: changed(r, pause=WritePause(9.1, 31.0)), "slow-failover", True),
+}
+
+
+@pytest.mark.parametrize(("question", "change", "kind", "is_risk"), WEAKNESSES.values(), ids=WEAKNESSES)
+def test_a_weakness_is_one_finding_in_its_row(question, change, kind, is_risk):
+    found = assessed(at(question, change))
+    assert [(each.kind, each.is_risk) for each in found.findings] == [(kind, is_risk)]
+    assert states(found) == {question: "risk" if is_risk else "failed"}
+
+
+UNKNOWN = {
+    "short fault": lambda r: no_failover(r, 60.0, Verdict.UNKNOWN),
+    "unread data": lambda r: replace(r, operations=replace(r.operations, lost=None)),
+    "no effect": lambda r: replace(r, faults=(replace(r.faults[0], untested="the process was not stopped"),)),
+    "busy host": lambda r: replace(with_failed(r, "nodes recovered", "Not recovered: n1"), doubt="a gap"),
+}
+
+
+@pytest.mark.parametrize("change", UNKNOWN.values(), ids=UNKNOWN)
+def test_a_row_without_evidence_is_not_tested_and_nothing_passes(change):
+    found = assessed(at("leader-crash", change))
+    assert (found.verdict, found.findings) == (Verdict.UNKNOWN, ())
+    assert states(found) == {"leader-crash": "not-tested"}
+
+
+def verified(finding, result_of, **options) -> tuple[Verdict, int]:
+    plan = planned(**vars(verification.options_for(finding, planning.Options(**options))))
+    verification.refuse_left_out(finding, plan)
+    tries = driven(plan, result_of)
+    return verification.concluded(finding, report(plan, tries)).verdict, len(tries)
+
+
+def test_a_fix_is_verified_by_its_own_question_and_only_with_consent():
+    (finding,) = assessed(at("all-crash", losing)).findings
+    with pytest.raises(Refused, match="--allow-data-loss"):
+        verified(finding, sound)
+    assert verified(finding, weak, allow_data_loss=True) == (Verdict.VIOLATED, 1)
+    assert verified(finding, sound, allow_data_loss=True) == (Verdict.HELD, 1)
+
+
+def test_one_clean_failover_does_not_close_the_loss_of_a_single_write():
+    old = assessed(at("leader-freeze", lambda result: losing(result, 1)))
+    assert verified(old.findings[0], sound) == (Verdict.HELD, 5)
+    assert not baseline.compared(assessed(), baseline.parse(formats.as_json(old).encode())).fixed
+
+
+def test_a_baseline_accepts_the_known_loss_and_not_one_with_another_cause():
+    old = baseline.parse(formats.as_json(assessed(at("all-crash", losing))).encode())
+    assert baseline.compared(assessed(at("all-crash", losing)), old).verdict is Verdict.HELD
+    assert [each.key for each in baseline.new_findings(assessed(weak), old)] == [CUT]
+    assert [each.key for each in baseline.compared(assessed(), old).fixed] == [CRASH]

@@ -1,0 +1,89 @@
+"""`chaosboard assess URL` on real servers, which are started without the lab."""
+
+import json
+import subprocess
+import sys
+from contextlib import ExitStack, suppress
+
+import pytest
+import redis
+
+from engine import ROOT
+from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import until
+from tests.support.runs.wardens import end_warden
+
+pytestmark = pytest.mark.systems
+PASSWORD = "not-for-the-terminal"
+
+
+@pytest.fixture
+def servers(tmp_path):
+    """A primary with one key and its replica, both without persistence and without a failover."""
+    with ExitStack() as stack:
+        stack.callback(end_warden, tmp_path / "state")
+        primary, replica = Server(), Server()
+        for server in (primary, replica):
+            server.start()
+            stack.callback(server.kill)
+        clients = [redis.Redis(port=server.port) for server in (primary, replica)]
+        for client in clients:  # a rollback starts another process
+            stack.callback(shut_down, client)
+        clients[0].config_set("repl-diskless-sync-delay", 0)
+        clients[0].set("order", "1")
+        clients[1].replicaof("127.0.0.1", primary.port)
+        until(lambda: clients[1].get("order"))
+        yield primary, clients
+
+
+def shut_down(client):
+    with suppress(redis.RedisError):
+        client.shutdown(nosave=True)
+
+
+def assess(tmp_path, url, *words, answer=""):
+    command = [sys.executable, "-m", "engine", "assess", url, "--state", str(tmp_path / "state"), *words]
+    done = subprocess.run(command, cwd=ROOT, input=answer, capture_output=True, text=True, timeout=300)
+    return done.returncode, done.stdout + done.stderr
+
+
+def test_it_shows_the_plan_and_starts_nothing_without_a_yes(servers, tmp_path):
+    primary, clients = servers
+    for client in clients:
+        client.config_set("masterauth", PASSWORD)
+        client.config_set("requirepass", PASSWORD)
+    url = f"redis://:{PASSWORD}@127.0.0.1:{primary.port}"
+    for answer, remedy in (("", "Add --yes"), ("n\n", "Answer y")):
+        status, said = assess(tmp_path, url, answer=answer)
+        assert (status, remedy in said, "A follower crashes" in said) == (3, True, True), said
+        assert PASSWORD not in said
+    assert "has not been assessed here" in assess(tmp_path, url, "--resume")[1]
+    assert not (tmp_path / "state" / "runs").exists()
+
+    said = assess(tmp_path, f"redis://127.0.0.1:{primary.port}", "--dry-run")[1]
+    assert "Writes test data" not in said
+    assert "password" in said
+
+
+def test_an_address_without_a_server_is_bad_input(tmp_path):
+    status, said = assess(tmp_path, f"redis://127.0.0.1:{Server().port}", "--yes")
+    assert (status, "No server answers" in said) == (3, True), said
+
+
+def test_without_consent_the_data_stays_and_with_it_a_restart_shows_the_loss(servers, tmp_path):
+    primary, clients = servers
+    url, out = f"redis://127.0.0.1:{primary.port}", tmp_path / "report.json"
+    status, said = assess(tmp_path, url, "--json", str(out), answer="y\n")
+    rows = {row["question"]: row for row in json.loads(out.read_text())["store"]["rows"]}
+    assert [name for name, row in rows.items() if row["run"]] == ["no-failure", "follower-crash"], said
+    assert (status, rows["follower-crash"]["lost"]) == (0, 0), said
+    assert [{*client.keys()} - {b"chaosboard:probe"} for client in clients] == [
+        {b"order"}
+    ] * 2  # that expires
+
+    options = "--yes", "--allow-data-loss", "--only", "leader-restart", "--json", str(out)
+    status, said = assess(tmp_path, url, *options)
+    (finding,) = (each for each in json.loads(out.read_text())["findings"] if each["class"] == "defect")
+    assert (status, finding["kind"], "appendonly yes" in finding["fix"]) == (1, "lost-writes", True), said
+    assert clients[1].get("order") is None
+    assert "--allow-data-loss" in assess(tmp_path, url, "--yes", "--verify", finding["key"])[1]
