@@ -90,7 +90,8 @@ def _schedule(page: Page) -> None:
 def _verify_fix(board: Board, page: Page) -> None:
     """Closes the finding of the Valkey, whose setting the demo has restored."""
     findings = board.api("GET", "findings")["findings"]
-    page.goto(f"{board.url}/findings/{next(f['id'] for f in findings if f['service'] == 'valkey demo')}/")
+    slow = next(each for each in findings if each["service"] == "valkey demo" and each["experiment"])
+    page.goto(f"{board.url}/findings/{slow['id']}/")
     page.get_by_role("button", name="Verify fix").click()
     page.get_by_role("button", name="Start anyway").click()
     expect(page.locator("#verification .pill")).to_have_text("Fixed", timeout=120_000)

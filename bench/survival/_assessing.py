@@ -58,7 +58,7 @@ def _mistakes(case: Case, report: Json) -> list[str]:
         for kind, setting in case.expected
         if not any(each["kind"] == kind and setting in each["fix"] for each in findings)
     ]
-    kinds = {kind for kind, _ in case.expected}
+    kinds = {kind for kind, _ in case.expected} | {*case.possible}
     false = [
         f"false {each['key']}" for each in findings if each["class"] == "defect" and each["kind"] not in kinds
     ]

@@ -12,6 +12,7 @@ class Case(NamedTuple):
     query: str = ""  # of the URL
     expected: tuple[tuple[str, str], ...] = ()  # the kind of each finding, and a setting that its fix names
     options: tuple[str, ...] = ()
+    possible: tuple[str, ...] = ()  # the kinds of true defects that show only in some runs
 
 
 LOST, STALE = "lost-writes", "stale-read"
@@ -30,5 +31,6 @@ CASES = {
     "kafka-safe": Case(own.Kafka, "", (), ("--like", "safe")),
     "etcd": Case(own.Etcd),
     "zookeeper": Case(own.ZooKeeper),
-    "nats": Case(witnessed.Nats),
+    # Debian's NATS 2.9.10 can leave a former leader without acknowledged messages.
+    "nats": Case(witnessed.Nats, possible=("inconsistent-data",)),
 }

@@ -1,4 +1,4 @@
-"""The demo's services, its experiments and its assessment on the board."""
+"""The demo's services, its experiments and its assessments on the board."""
 
 import json
 import time
@@ -38,6 +38,7 @@ STEPS = tuple(
     f"{SHOP} api -> {SHOP} {step}"
     for step in ("payments#hanging,lost-response", "recommendations#errors", "db#hanging")
 )
+FAILURES = ("no-failure", "follower-crash", "leader-crash")
 
 Say = Callable[[str], None]
 T = TypeVar("T")
@@ -53,7 +54,7 @@ def experiment_for(system: str) -> Experiment:
 
 
 def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, say: Say) -> bool:
-    """Runs the experiments and the assessment, two at a time. Returns whether all ended in time.
+    """Runs the experiments and the assessments, two at a time. Returns whether all ended in time.
 
     `systems` maps the name of each system to its services, `began` is the Unix time of the start.
     """
@@ -68,8 +69,9 @@ def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, sa
     assessment = _attempt(SHOP, say, partial(_assess, systems[SHOP], url, say)) if SHOP in systems else None
     if runs.get(VALKEY):
         ended.append(bool(_attempt(VALKEY, say, partial(_run_with_worse_setting, systems[VALKEY], url, say))))
+        ended.append(bool(_attempt(VALKEY, say, partial(_assess_cluster, url, say))))
     if SHOP in systems:
-        ended.append(assessment is not None and _wait_for_findings(assessment, url, say))
+        ended.append(assessment is not None and _wait_for_findings(assessment, SHOP, url, say))
     say(f"See what got worse and what to fix first on the Overview  {url}/")
     say(f"Demo finished in {time.time() - began:.0f} s. Press Ctrl-C to stop.")
     return all(ended)
@@ -130,17 +132,26 @@ def _assess(documents: list[TargetDocument], url: str, say: Say) -> Assessment:
     return assessment
 
 
-def _wait_for_findings(assessment: Assessment, url: str, say: Say) -> bool:
+def _assess_cluster(url: str, say: Say) -> bool:
+    """Tests as many failures as fit beside the shop's assessment. *Continue* runs the others."""
+    options = Options(only=FAILURES, fail_on=DEFECTS)
+    assessment = assessments.begin(Target.objects.get(name=VALKEY), options, by=BY, trigger="demo")
+    say(f"{VALKEY}: assessing what it survives  {url}{assessment.get_absolute_url()}")
+    _report(VALKEY, progress.Stage.TESTING, "Assessment of the cluster", assessment.get_absolute_url())
+    return _wait_for_findings(assessment, VALKEY, url, say)
+
+
+def _wait_for_findings(assessment: Assessment, system: str, url: str, say: Say) -> bool:
     page, deadline = f"{url}{assessment.get_absolute_url()}", time.monotonic() + ASSESSMENT_TIMEOUT
     while assessment.state == Assessment.State.RUNNING and time.monotonic() < deadline:
         time.sleep(0.5)  # other processes run the assessment
         assessment.refresh_from_db()
     report = assessments.report_of(assessment)
     is_done = assessment.state == Assessment.State.DONE
-    say(f"{SHOP}: {report.headline if is_done else assessment.reason or 'still running'}  {page}")
+    say(f"{system}: {report.headline if is_done else assessment.reason or 'still running'}  {page}")
     for finding in report.findings:
         say(f"  {finding.title}: {finding.text}")
         if finding.location:
             say(f"    Location: {finding.location}")
-    _report(SHOP, progress.Stage.DONE, "Open assessment", assessment.get_absolute_url())
+    _report(system, progress.Stage.DONE, "Open assessment", assessment.get_absolute_url())
     return is_done

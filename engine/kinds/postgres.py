@@ -188,6 +188,8 @@ class Postgres(Kind):
         """For libpq, `sslmode` alone decides whether TLS is used."""
         given, rest = super().read_url(url)
         given.pop("tls", None)
+        if given["options"].get("target_session_attrs") in ("read-write", "primary"):
+            del given["options"]["target_session_attrs"]  # with it, each standby would look down
         return given, rest
 
     async def start_tls(self, reader: "asyncio.StreamReader", writer: "asyncio.StreamWriter") -> None:

@@ -2,9 +2,10 @@
 
 import hashlib
 import sys
+from contextlib import suppress
 from pathlib import Path
 
-from engine import inspection, text
+from engine import extras, inspection, text
 from engine import state as files
 from engine.assessment import Plan
 from engine.assessment._cluster import planning as of_store
@@ -12,6 +13,7 @@ from engine.assessment.plan_parts import DEFECTS
 from engine.errors import Refused
 from engine.inspection._members import listing
 from engine.json_object import Json
+from engine.target.connection import read_url
 from engine.wire.words import without_secrets
 
 OF_APPLICATION = "For an application, run `chaosboard init URL`. For a cluster with an HTTP API, describe its requests in a file."
@@ -40,6 +42,8 @@ def document(url: str, file: Path, *, is_resumed: bool) -> Json:
         if not (stored := files.read(file)):
             raise Refused(f"Can't resume: {shown(url)} has not been assessed here.", "Leave out --resume.")
         return dict(stored)
+    with suppress(ValueError):  # the search explains a wrong URL
+        extras.install([read_url(url.strip())[0]])
     found = inspection.read_text(url)
     main = found.main
     if main is None or not (main.answers or main.missing):

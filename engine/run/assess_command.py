@@ -11,7 +11,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from engine import _terminal, text, units
+from engine import _terminal, extras, text, units
 from engine import state as files
 from engine._terminal import status as status_line
 from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
@@ -262,6 +262,8 @@ def _plan(described: Described, options: Options, *, is_dry: bool = False, write
     """
     described = described.found()
     entry = described.service(described.entry)
+    if not is_dry and of_store.is_store(entry):  # the plan reads its settings
+        extras.install([entry.kind])
     nodes = (node for service in described.services for node in service.nodes)
     is_up = not (is_dry and any(node.control_params.get("command") for node in nodes))
     planned = partial(planning.plan, entry, described.services, described.journeys, options, rehearse=is_up)
