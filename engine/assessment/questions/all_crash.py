@@ -13,7 +13,7 @@ class AllCrash(ClusterQuestion):
     single server that is known to keep its data on disk.
     """
 
-    circumstance = "when all of {dependency} crashed"
+    circumstance = "when all nodes of {dependency} crashed"
     order = 280
     traits = Trait.ENDS_NODE | Trait.KILLS
     endangers = (Volatile.LEADER, Volatile.ANY_NODE)

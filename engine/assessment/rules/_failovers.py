@@ -18,7 +18,7 @@ DO_WITHOUT = "Check that the writes of {} wait for any of the other nodes, and n
 ADD_NODE = "Add a third node to {}, so that a majority remains when one node fails."
 
 
-def check(observation: Observation) -> Outcome:
+def check(observation: Observation) -> Outcome | None:
     cluster, store = observation.result.cluster, observation.plan.store
     if cluster is None:
         return _unknown("The run did not record the roles of the nodes")
@@ -27,12 +27,14 @@ def check(observation: Observation) -> Outcome:
     return _of_other_node(observation, cluster)
 
 
-def _of_leader(observation: Observation, cluster: Cluster) -> Outcome:
+def _of_leader(observation: Observation, cluster: Cluster) -> Outcome | None:
     name, takeover = observation.dependency, next(iter(cluster.takeovers), None)
     judgement = next((each for each in observation.result.expectations if each.name == FAILOVER), None)
     is_in_doubt = judgement and judgement.verdict is Verdict.UNKNOWN
     if takeover and takeover.took_writes and not is_in_doubt:
         return Clear()
+    if takeover and takeover.to and measured.lost(observation.result):
+        return None  # the clients stayed with the old leader, and the loss of their writes is the finding
     sentence = f"No other node took the writes within {text.seconds(observation.duration)} {observation.circumstance}"
     if takeover and cluster.failover_timeout == 0:
         return Found(name, sentence, fix=SET_UP.format(name), is_risk=True)

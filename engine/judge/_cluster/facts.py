@@ -129,6 +129,8 @@ def _explanation(run: Recording, lost: Sequence[Op], takeovers: Sequence[Takeove
     are_older = max(op.completed or 0 for op in lost) < run.ns(fault.injected_at) + IN_FLIGHT
     if new and run.blocked_links(fault) and not are_older:
         return f"{old} kept accepting writes without its replicas, and {new} took over without these writes."
+    if len(fault.nodes) == len(run.target.nodes) > 1 and fault.has(FaultTrait.ENDS_NODE):
+        return f"The whole cluster restarted without writes that {old} had acknowledged."
     if new:
         return f"{new} took over without some writes that {old} had acknowledged."
     if are_older and fault.has(FaultTrait.ENDS_NODE):

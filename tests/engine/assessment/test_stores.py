@@ -239,6 +239,13 @@ def test_a_row_without_evidence_is_not_tested_and_nothing_passes(change):
     assert states(found) == {"leader-crash": "not-tested"}
 
 
+def test_a_loss_leaves_no_gap_if_the_clients_stayed_with_the_old_leader():
+    stayed = (Takeover("f0", "n1", 7.0, "n2", 4.0, took_writes=False),)
+    found = assessed(at("leader-partition", lambda result: losing(changed(result, takeovers=stayed))))
+    assert states(found) == {"leader-partition": "failed"}
+    assert "not tested" not in found.headline
+
+
 def verified(finding, result_of, **options) -> tuple[Verdict, int]:
     plan = planned(**vars(verification.options_for(finding, planning.Options(**options))))
     verification.refuse_left_out(finding, plan)
