@@ -19,7 +19,7 @@ EXPECTED = {
     "effect": "each fault measured at its target",
     "promise": "each expectation checked and met",
     "recovery": "probes and workload succeed as in the baseline",
-    "restored": "nodes and leaders as before, test data removed",
+    "restored": "nodes and leaders as before",
 }
 NOT_TESTED = "not tested"
 MAX_FIGURES = 4  # in one row

@@ -64,7 +64,7 @@ class Described:
             raise BadInput([Problem("fail_on", f"Use {' or '.join(FAIL_ON)}.", lines.get("fail_on"))])
         is_guarded = bool(data.get("abort_when"))  # its conditions name the probes that a run of it has
         probes = {} if is_guarded else {"steady_state": [{"probe": "tcp"}]}
-        found = sizes.accept({"name": "Assessment", **probes, **data}, lines)
+        found = sizes.accept({"name": "Assessment", **probes, **data}, dict(lines))
         used = (*KEYS, "steady_state") if is_guarded else KEYS
         if list(data.get("expect") or ()) == ["lost_writes"]:  # the objective of a store
             used = (*used, "expect")

@@ -168,8 +168,9 @@ class _Search:
             if p.why_not
         ]
         self._notes += [
-            f"The test data is also in {p.label}. chaosboard reads it from a more reliable place instead."
+            f"The test data is also in {p.label}. The data check reads {chosen[0].label} instead."
             for p in spare
+            if chosen
         ]
         self._notes += [
             f"The test data is also in {p.label}. The journey has enough data checks." for p in chosen[room:]

@@ -28,7 +28,7 @@ def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding])
         return None
     service = paths.service(plan, plan.entry)
     steps = {step.asked[0]: step for step in plan.steps if step.writes_data}
-    rows = []
+    rows: list[FailureRow] = []
     for name, asked in question.every().items():
         title = asked.title(service.nodes, has_leader=plan.store.has_leader)
         own = [row for row in coverage.rows if row.question == name]
