@@ -96,7 +96,9 @@ def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:
         print("No plan is shown, because the nodes can't be listed yet.")
         status = 0
     for label in extras.missed_since(began).values():
-        print(f"The run will install {label}. This plan skips the checks that need that package.")
+        print(
+            f"The run will install {label}. Until then, this plan can't check the parts that need that package."
+        )
     return status
 
 

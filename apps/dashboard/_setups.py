@@ -65,7 +65,8 @@ def begin(url: str, source: bytes | None, by: User) -> Setup:
         raise BadInput(problems)
     if target and target.local and target.site not in sites.here():
         raise Refused(
-            f"{target.name} is controlled from a different chaosboard host.", "Use Add journey on its page."
+            f"{target.name} is controlled from a different chaosboard host.",
+            "Open the service's page, and select “Add journey”.",
         )
     service = target.to_engine() if target else found.service
     paste = _read(source, service) if source else None

@@ -294,7 +294,8 @@ class EditorForm(forms.Form):
         )
         self.fields[f"step-{step}-until"] = text_field(
             "until",
-            "Ends the fault early. Combine any of: 2s, 5 calls, 10 passes, 3 timeouts, detected, steady, new leader.",
+            "Ends the fault early, once all listed conditions are met. "
+            "Examples: 2s, 5 calls, 10 passes, 3 timeouts, detected, steady, new leader.",
             "2s, 10 passes",
         )
         if kind in FAULTS:

@@ -110,13 +110,17 @@ class RequestForm(forms.Form):
     )
     redirects_to = _text("Redirects to", "A path such as /orders/*.")
     poll = _text("Poll for", "Repeats the request until it succeeds, for at most this long. Example: 30s.")
-    by = _text("Kept id", "Look for a value kept from a response, such as id, instead of the test ID.")
+    by = _text(
+        "Kept id",
+        "Name of a value that a step keeps, such as id. The check looks for this value instead of the test ID.",
+    )
     name = _text("Name of the check", "Name the outcome that is checked, for example “charged”.")
     times = _choice("Each test ID arrives", TIMES)
     find = _text("Entries in the response", "JMESPath, for example items[].ref.", "The whole list")
     within = _text("Arrives within", example="10s")
     requires = _text(
-        "Requires check", "Another data check that must also find the test ID, for example “stored”."
+        "Requires check",
+        "Name of another data check, such as “stored”. It must find every test ID that this check finds.",
     )
     rest = _rest()
 

@@ -93,7 +93,7 @@ def _entry(result: Result) -> Iterator[Advice]:
     elected = [change.elected_at for change in result.leader_changes if change.elected_at is not None]
     lags = (o.end - at for o in outages for at in elected if o.end is not None and o.start <= at <= o.end)
     if (lag := max(lags, default=0.0)) >= MAX_ENTRY_LAG:
-        words = f"The entry address found the new leader {text.seconds(lag)} late."
+        words = f"The entry address switched to the new leader {text.seconds(lag)} after the election."
         yield Advice(
             f"This setting makes HAProxy check the nodes more often. {words}",
             "default-server inter 1s fall 2 rise 1",

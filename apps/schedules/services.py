@@ -213,7 +213,7 @@ def _tick(schedule: Schedule, now: datetime) -> list[Slot]:
         missed.append(_missed_slot(schedule, newest, now))
         made = None
     if missed and due.more:
-        missed[0].reason += " Earlier ones are not listed."
+        missed[0].reason += " Earlier missed runs are not listed."
     Slot.objects.bulk_create(missed, ignore_conflicts=True)
     if missed:
         _tell(missed[-1])

@@ -101,7 +101,10 @@ class DiscoveryForm(forms.Form):
         for i, into in destinations.items():
             name = self.cleaned_data.get(f"name-{i}")
             if destinations.get(into) != into:
-                self.add_error(f"merge-{i}", "Merge into a row that is selected and is not itself merged.")
+                self.add_error(
+                    f"merge-{i}",
+                    "Can't merge into that row: it is not selected, or is merged into another row. Choose a different row.",
+                )
             elif into == i and name is not None:
                 if why := _why_not_name(name, registered, used):
                     self.add_error(f"name-{i}", why)

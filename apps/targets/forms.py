@@ -232,7 +232,7 @@ class TargetForm(forms.Form):
         label="Failed checks",
         widget=_THRESHOLD,
         initial=3,
-        help_text="This many failed checks in a row open an incident. The same number of successful checks close it.",
+        help_text="An incident opens after this many failed checks in a row, and closes after as many successful checks.",
     )
     incident_nodes = forms.IntegerField(
         required=False,

@@ -201,7 +201,11 @@ class _Replay:
         self._passes.begin_anew()
         self.document, self.notes = (
             recorded,
-            [Problem(draft.line, "The service refuses the test ID in its usual field.")],
+            [
+                Problem(
+                    draft.line, "The service refuses the test ID in the field that chaosboard chose first."
+                )
+            ],
         )
         if await self.play_twice():
             self.document, self.notes = document, notes

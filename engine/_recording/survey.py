@@ -161,7 +161,7 @@ def _visited(page: FrontPage) -> Played:
     for visit in range(VISITS):
         time.sleep(APART if visit else 0)  # nothing tells when the watcher has caught up
         tried = trial.try_once(journeys.read(journey), [page.service])
-    notes = ("Without a recording, lost and duplicated requests are not tested.",)
+    notes = ("Without a recording, chaosboard can't test whether requests are lost or duplicated.",)
     return Played(journey, tried.error, notes) if page.is_good else Played(None, "", notes)
 
 

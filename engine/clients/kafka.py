@@ -38,7 +38,7 @@ class Kafka(Client):
     )
     replication_factor: int | None = param(
         None,
-        help="Replicas of the partition. Default: 3, or all brokers if there are fewer.",
+        help="Number of replicas of the test partition. Default: 3, or the number of brokers if that is lower.",
         least=1,
         most=99,
     )

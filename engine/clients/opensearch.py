@@ -52,7 +52,7 @@ class Opensearch(Client):
     )
     like: str = param("", help="Existing index whose shard, replica and translog settings are copied.")
     settings: Json = param({}, help="More index settings, as in {translog.sync_interval: 30s}.")
-    keep: bool = param(False, help="Keep the test index after the run, for a day.")
+    keep: bool = param(False, help="Keep the test index for a day after the run.")
 
     keeps: ClassVar[frozenset[str]] = frozenset({"set"})
     replicas: ClassVar[str] = "the cluster chooses the shard copies for a search, so leave read_from out"

@@ -67,7 +67,8 @@ def command(captured: Captured, argv: list[str] | None) -> list[str] | None:
         cls = roles_of(led["kind"])
         if cls is None:
             raise Refused(
-                f"Its followers can't be checked: kind {led['kind']} is unknown.", "Install its plug-in."
+                f"Can't check the node's followers: the service type {led['kind']} is unknown.",
+                "Install its plug-in.",
             )
         argv = _beside_followers(captured, cls.of(led), led["followers"], argv)
     if data and (promoted := postmasters.overtaken(data)):
@@ -110,6 +111,6 @@ def _data(captured: Captured) -> Path | None:
 
 def _stays_down(leader: str) -> Refused:
     return Refused(
-        f"It would be a second primary after the promotion of {leader}.",
+        f"{leader} was promoted, so this node would be a second primary.",
         "Rejoin it as a standby.",
     )

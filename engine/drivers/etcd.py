@@ -52,7 +52,7 @@ class Etcd(Driver):
         wanted = [m for m in others if to in ("", m["name"])]
         if not wanted:
             raise Refused(
-                f"There is no voter called {to!r}.", f"There are: {join([m['name'] for m in others])}."
+                f"There is no voter called {to!r}.", f"Choose from: {join([m['name'] for m in others])}."
             )
         return {**seen, "to": [m["id"] for m in wanted]}
 

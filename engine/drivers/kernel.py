@@ -296,7 +296,10 @@ def _refuse_shape(captured: Captured, how: PacketDisturbance) -> None:
             _NO_QUEUE,
         )
     if "corrupt" in how and how.get("between") == "clients":
-        raise Refused("Packets that netem corrupts would fail their checksums and be discarded.", _NO_QUEUE)
+        raise Refused(
+            "Can't corrupt data with netem: the receiver would discard the packets because of their wrong checksums.",
+            _NO_QUEUE,
+        )
     if how.get("direction", "both") != "both":
         raise Refused("This kernel can't delay only one direction.", "Remove `direction`.")
     if how.get("distribution", "uniform") != "uniform" and how.get("jitter"):

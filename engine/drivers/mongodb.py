@@ -93,7 +93,9 @@ class Mongodb(Driver):
                 "Give another member a priority above 0.",
             )
         if to and to not in others:
-            raise Refused(f"{to} is not a member that can become the primary.", f"There are: {join(others)}.")
+            raise Refused(
+                f"{to} is not a member that can become the primary.", f"Choose from: {join(others)}."
+            )
         if to and not _answers_as(members, to):
             raise Refused(f"{to} can't be reached by that name from this host.", "Leave out `to`.")
         try:

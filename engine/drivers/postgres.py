@@ -201,7 +201,7 @@ def _standby(servers: Servers, node: Node, me: str, to: str) -> Standby:
     wanted = [standby for standby in standbys if to in ("", standby.address)]
     if not wanted:
         known = join([standby.address for standby in standbys])
-        raise Refused(f"{node.name} has no standby {to}.", f"There are: {known}.")
+        raise Refused(f"{node.name} has no standby {to}.", f"Choose from: {known}.")
     if why := processes.why_not_inject(wanted[0].pid):
         raise Refused(why)
     if servers.is_standby(wanted[0].address) is None:
@@ -219,9 +219,11 @@ def _refuse_unfit(servers: Servers, node: Node, me: str, standby: Standby, sourc
         raise Refused(f"{node.name} has replication slots, which a switchover would lose: {join(slots)}.")
     waits = servers.show(to, "synchronous_standby_names")[0]
     if waits:
-        raise Refused(f"{to} would wait for synchronous standbys as the primary: {waits}.")
+        raise Refused(
+            f"If {to} became the primary, its commits would wait for synchronous standbys: {waits}."
+        )
     if less := servers.cramped(me, to):
         raise Refused(
-            f"{node.name} has a lower {join(less)} setting than {to}, so it could not run as its standby."
+            f"{node.name} could not run as a standby of {to}, because it has a lower {join(less)} setting."
         )
     let_in(source, to)

@@ -52,7 +52,7 @@ class Redis(RedisStore, Driver):
         if not replicas:
             raise Refused(f"{node.name} has no replica to become the primary.")
         if to and to not in replicas:
-            raise Refused(f"{node.name} has no replica {to}.", f"There are: {join(replicas)}.")
+            raise Refused(f"{node.name} has no replica {to}.", f"Choose from: {join(replicas)}.")
         sentinels = servers.watching(me)
         if sentinels and (to or back):
             raise Refused(

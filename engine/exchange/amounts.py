@@ -89,7 +89,10 @@ def split_delay(key: str, delay: float, jitter: float) -> tuple[Json, str]:
     if jitter:
         params["jitter"] = units.show(jitter / 2, "duration")
     whole_delay = units.show(delay, "duration")
-    return params, f"{key} is a one-way delay: {whole_delay} becomes {params['delay']} in each direction."
+    return (
+        params,
+        f"{key} delays one direction by {whole_delay}. chaosboard delays both, by {params['delay']} each.",
+    )
 
 
 def split_share(part: Part, default: str = "") -> tuple[Json, str]:
@@ -97,5 +100,5 @@ def split_share(part: Part, default: str = "") -> tuple[Json, str]:
     one_way = percent(part, default) / 100
     each = math.floor((1 - math.sqrt(1 - one_way)) * 1e5 + 1e-6) / 1e5
     before, after = units.show(one_way, "share"), units.show(each, "share")
-    note = f"{part.key} is a one-way share: {before} becomes {after} in each direction."
+    note = f"{part.key} hits {before} of packets in one direction. chaosboard hits {after} in each direction."
     return {"share": after}, note if after != before else ""

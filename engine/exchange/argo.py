@@ -173,7 +173,7 @@ class Reader:
         elif container and not all(map(_HOUSEKEEPING.fullmatch, commands)):
             if not resources:
                 raise NotKept("it runs a container.")
-            self.draft.note(container, "No equivalent for the command of this step.")
+            self.draft.note(container, "chaosboard has no equivalent for the command of this step.")
         container.skip()
         for artifact in template["inputs"]["artifacts"].items():
             artifact.skip("name", "path")

@@ -137,7 +137,9 @@ def _toxic(kind: str) -> Reader:
         if effect.fault == "partition":
             effect = replace(effect, params={"direction": "to-node" if stream == "upstream" else "from-node"})
         elif effect.fault in ("bandwidth", "limit-data"):
-            effect = replace(effect, note=f"chaosboard limits each direction, not only {stream}.")
+            effect = replace(
+                effect, note=f"The imported fault limits traffic in both directions, not only {stream}."
+            )
         return replace(effect, victim=_proxy(arguments), name=arguments["toxic_name"].text())
 
     return read

@@ -87,7 +87,11 @@ def stress(options: Part, plain: Sequence[str]) -> Effect | None:
         return None
     lasts = amounts.lasting(options.first("--timeout", "-t"))
     more = [f"{option.key} {option.name()}" for option in [*options.unread()] if option.key in _LOADS]
-    note = f"No equivalent for {' '.join([*more, *plain])} beside the fault {fault}." if more or plain else ""
+    note = (
+        f"Only the fault {fault} is imported. No equivalent for {' '.join([*more, *plain])}."
+        if more or plain
+        else ""
+    )
     return Begin(fault, params, seconds=lasts, note=note, waits=True)
 
 

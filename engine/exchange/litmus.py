@@ -185,7 +185,7 @@ def _fault(kind: Kind, engine: Part, env: litmus_faults.Environment) -> Begin:
         victim = victim.within(_container(env["TARGET_CONTAINER"]))
     elif env["TARGET_CONTAINER"].name():
         env.notes.append(
-            f"TARGET_CONTAINER {env['TARGET_CONTAINER'].name()} doesn't limit this fault in Litmus."
+            f"TARGET_CONTAINER {env['TARGET_CONTAINER'].name()} is ignored: Litmus doesn't limit this fault to one container."
         )
     if kind.scope == "node" and kind.fault != "cordon":
         env.notes.append(

@@ -151,12 +151,12 @@ class ExperimentReader(Reader):
 
     def burst(self, raw: object) -> str:
         if raw not in (None, "jobs", "requests"):
-            self.bad("burst", f"{raw!r} is unknown. Use jobs or requests.")
+            self.bad("burst", f"{raw!r} is unknown. Use `jobs` or `requests`.")
         return str(raw or "")
 
     def exited(self, raw: object) -> str:
         if raw not in (None, "remember", "start"):
-            self.bad("exited", f"{raw!r} is unknown. Use remember or start.")
+            self.bad("exited", f"{raw!r} is unknown. Use `remember` or `start`.")
         return str(raw or "")
 
     def service(self, raw: object, where: str) -> Target | None:
@@ -405,7 +405,8 @@ class ExperimentReader(Reader):
         factor, hold = data.get("factor"), self.seconds(data, "hold", "surge", Surge.hold)
         if hold + recovery.stable > recovery.timeout:
             self.bad(
-                "surge.hold", "This value leaves no time to recover. Shorten it, or raise `recovery.timeout`."
+                "surge.hold",
+                "The surge lasts too long to confirm a recovery within the timeout. Shorten it, or raise `recovery.timeout`.",
             )
         if isinstance(factor, int | float) and 1 < factor <= MAX_SURGE:
             return Surge(factor, hold)
@@ -454,7 +455,9 @@ class ExperimentReader(Reader):
                 isolation = None
         impact = data.get("impact")
         if impact is not None and impact not in IMPACTS:
-            self.bad(f"{where}.impact", f"{impact!r} is unknown. Use unaffected, slower, errors or down.")
+            self.bad(
+                f"{where}.impact", f"{impact!r} is unknown. Use `unaffected`, `slower`, `errors` or `down`."
+            )
             impact = None
         limits |= self.alerts(data, where)
         return Expect(**limits, linearizable=linearizable, isolation=isolation, impact=impact)

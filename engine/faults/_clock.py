@@ -95,7 +95,7 @@ class _ClockFault(Fault):
         if not float(self.by).is_integer():
             raise Refused(
                 "The clock of a running process can only be shifted by whole seconds.",
-                "Choose for example 5s.",
+                "Enter whole seconds, such as 5s.",
             )
         family = driver.family(driver.capture(node))
         clock_patch.refuse(family[0])

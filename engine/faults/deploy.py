@@ -45,7 +45,12 @@ class Deploy(_ManagedRestart):
         help="If no request is in progress, wait up to this long for one before sending the signal.",
         most=10.0,
     )
-    backlog: float = param(0.0, unit="duration", help="Pause the node first, so that jobs pile up.", most=5.0)
+    backlog: float = param(
+        0.0,
+        unit="duration",
+        help="How long to pause the node before it is stopped, so that jobs pile up.",
+        most=5.0,
+    )
 
     measures: ClassVar[str] = "whether the process has ended"
 

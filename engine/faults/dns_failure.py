@@ -18,7 +18,7 @@ class DnsFailure(_DnsFault):
     mode: str = param(
         SERVFAIL,
         choices=(SERVFAIL, NXDOMAIN, SILENCE),
-        help="Response: server failure, unknown name, or none.",
+        help="What DNS lookups get: a server failure, an unknown-name error, or no response.",
     )
 
     def line(self, nodes: Sequence[str]) -> str:

@@ -33,7 +33,8 @@ class FailCall(_LinkFault):
     share: float = param(1.0, unit="share", help="Share of these calls that fail.", most=1.0)
     each: bool = param(
         False,
-        help="Fail each call of each journey in turn, in all four ways. Set `to` to the service that is called.",
+        help="Test all calls of the journeys one at a time, with each of the four kinds of failure. "
+        "Set `to` to the service that is called.",
     )
     only: list[str] = param(
         [],

@@ -70,7 +70,7 @@ class Partition(_PacketFault):
     coordinator: str = param(
         "auto",
         help=(
-            "Whether isolated nodes are also cut off from Redis Sentinels or Patroni's etcd: cut, keep or auto. "
+            "Whether to cut or keep the link from isolated nodes to Redis Sentinels or Patroni's etcd. "
             "With auto, that link is cut unless `links` or `ports` is set."
         ),
         choices=("auto", "cut", "keep"),

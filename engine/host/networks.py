@@ -79,7 +79,7 @@ def refuse_lonely(namespace: int, family: list[int]) -> None:
     """Raises Refused where only the processes `family` keep a network namespace."""
     if namespace not in (0, home("self")) and not path(namespace, family):
         raise Refused(
-            f"The network namespace of pid {family[0]} ends with the process, so the process "
+            f"Stopping pid {family[0]} would delete its network namespace, so the process "
             "could not be restarted there.",
             "Give the namespace a name (`ip netns attach NAME PID`), or let another process stay in it.",
         )

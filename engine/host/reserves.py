@@ -49,8 +49,8 @@ def refuse_memory(size: float, taken: float = 0.0, *, whole_host: bool = False) 
     available = memory_available(whole_host=whole_host) - taken
     if available - size < memory_kept():
         raise Refused(
-            f"{about(size)} of memory cannot be taken: {about(available)} are available on this host, and "
-            f"{about(memory_kept())} must remain (a tenth of it, at least 256 MiB).",
+            f"Can't use up {about(size)} of memory: this host has {about(available)} available, and "
+            f"{about(memory_kept())} must remain free (10% of its memory, at least 256 MiB).",
             "Use a smaller size.",
         )
 

@@ -197,7 +197,7 @@ def _foreign(ip: Any, index: int) -> str:
 def _refuse_foreign(ip: Any, name: str, index: int) -> None:
     if kind := _foreign(ip, index):
         raise Refused(
-            f"{name} has a queueing discipline already ({kind}), which chaosboard did not make.",
+            f"{name} already has a queueing discipline ({kind}) that chaosboard did not create.",
             "Load the module nft_queue, and restart chaosboard. "
             "chaosboard can then use a packet queue without changing that queueing discipline.",
         )

@@ -140,7 +140,7 @@ def restart(
         if time.monotonic() > end:
             raise EngineError(
                 f"{node.name} was started again for this fault, but {trouble} after {within:g} s.",
-                "It was restored without the fault.",
+                "chaosboard restored the node without the fault.",
             )
         if trouble == ENDED and time.monotonic() > started + RETRY_INTERVAL:
             driver.start_in(node, captured, environ, before)

@@ -74,7 +74,9 @@ class Fault(JsonObject):
     effect: Annotated[str, "what was measured at the target while it was active; empty if not measured"] = ""
     own_wait: Annotated[float, "how long the rollback waited for a supervisor in vain"] = 0.0
     service: Annotated[str, "whose nodes it hit; empty for the target"] = ""
-    ended_by_restart: Annotated[bool, "whether the restart of a node ended it, which is no recovery"] = False
+    ended_by_restart: Annotated[bool, "whether the restart of a node ended it, which is not a recovery"] = (
+        False
+    )
     summary: Annotated[str, "in a few words, as in `cache cut off`"] = ""
     untested_cause: Annotated[str, "`no hits`, `never active`, `cut short`, `unread`, `other`, or empty"] = ""
     ended_at: Annotated[float | None, "when it really ended, as when a killed node ran again"] = None

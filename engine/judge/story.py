@@ -182,7 +182,7 @@ def _circle(cycle: list[CycleEdge]) -> Iterable[str]:
     if len(cycle) == 2:
         yield "Each transaction must have come before the other, so no order is possible."
     else:
-        yield f"The cycle ends at T{cycle[0]['from']} again, so no order of the {len(cycle)} is possible."
+        yield f"This leads back to T{cycle[0]['from']}, so these {len(cycle)} transactions can't be put in any order."
 
 
 def _sure(seen: Counterexample) -> list[ShownOperation]:
@@ -227,7 +227,7 @@ def _unordered(finding: Finding, seen: Counterexample, moment: Moment) -> Iterab
     pending = [op for op in seen.operations if op["type"] == "info"]
     if pending:
         who = join([f"{client(op)} ({operation_text.asked(op)})" for op in pending[:4]])
-        yield f"Outcome unknown: {who}. Neither outcome explains the result."
+        yield f"Outcome unknown: {who}. The result is impossible whether or not these operations took effect."
     if older := _older(last, sure):
         yield f"{value(last['result'])} is older: {_writing(older, moment)}."
     if is_read(last):

@@ -79,7 +79,7 @@ class Redis(Kind):
             (Setting("WAIT", "1", as_good=r"[1-9]\d*", option="client.wait", code="WAIT 1 1000"),),
             WAITS_FOR_REPLICA,
             "after each write, and check how many replicas have it",
-            note="`min-replicas-to-write` only limits the loss.",
+            note="`min-replicas-to-write` limits how many writes are lost, but does not prevent the loss.",
             if_set="Check that `WAIT` counts enough replicas. A replica that had not confirmed these writes can take over.",
             is_proven=True,
         ),

@@ -199,7 +199,7 @@ def enter(options: Any) -> int:
     record = records.named(options.state.absolute(), options.name)
     if options.at not in record.seats:
         raise EngineError(
-            f"The lab {record.name} has no node {options.at}.", f"There are: {', '.join(record.seats)}."
+            f"The lab {record.name} has no node {options.at}.", f"Choose from: {', '.join(record.seats)}."
         )
     argv = [*space(record, options.at).entered(), *options.command]
     sys.stdout.flush()

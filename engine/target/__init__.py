@@ -426,7 +426,7 @@ def _at_each(node: Mapping[str, Any], addresses: Sequence[str], *, alone: bool) 
         return [{**node, "address": addresses[0]}]
     if not alone or any(node.get(key) for key in ("upstream", "aliases", "driver")):
         raise ValueError(
-            "A URL with several hosts must be the only node, without driver, upstream or aliases."
+            "A URL with several hosts must be the only entry in the list of nodes. It can't have a driver, upstream or aliases."
         )
     name = node.get("name")
     return [{**node, "address": one, "name": name and f"{name}-{i}"} for i, one in enumerate(addresses, 1)]

@@ -182,7 +182,7 @@ class _Nodes:
         names = [node.name for node in self.target.nodes if tag in node.tags]
         if not names:
             known = sorted({tag for node in self.target.nodes for tag in node.tags})
-            remedy = f"There are: {', '.join(known)}." if known else "Give its nodes tags, such as zone-a."
+            remedy = f"Choose from: {', '.join(known)}." if known else "Give its nodes tags, such as zone-a."
             raise Refused(f"No node of {self.target.name} is tagged {tag}.", remedy)
         return names
 

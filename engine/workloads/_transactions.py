@@ -22,7 +22,12 @@ class Transactions(Workload):
     keys: int = param(10, help="Number of keys in use at a time.", least=1, most=1000)
     most_steps: int = param(4, help="Maximum number of reads and writes per transaction.", least=1, most=20)
     reads: float = param(0.5, unit="share", help="Share of reads.", least=0, most=0.99)
-    writes_a_key: int = param(64, help="Writes per key before a new key replaces it.", least=1, most=10_000)
+    writes_a_key: int = param(
+        64,
+        help="How many times a key is written before the workload moves on to a new key.",
+        least=1,
+        most=10_000,
+    )
 
     def action(self) -> str:
         return f"make transactions on {count(self.keys, 'object')}"

@@ -73,7 +73,7 @@ def test_a_main_job_starts_in_five_clicks_and_its_report_explains_it(shop, looke
     if job in ("kill", "cut"):  # the outage lasts as long as the fault, so only another limit fails the run
         expect(page.locator("#allowed-errors")).to_be_checked()
         page.locator("#allowed-outage").check()
-        expect(page.locator("#summary")).to_contain_text("the run fails with this limit")
+        expect(page.locator("#summary")).to_contain_text("exceeds the allowed impact")
     click("button", "Start")
     if job in ("kill", "data"):
         expect(page.get_by_role("heading", level=1)).to_have_text("Data at risk")

@@ -64,7 +64,9 @@ def refuse_lost_role(services: list[Target], target: Target, username: str) -> N
         user = User.objects.filter(username=username, is_active=True).first()
         if not (user and user.has_perm("accounts.run", service)):
             why = f"{username} lacks the role Operator for {_shown(service, target)}."
-            raise Refused(why, "It must be set up again by a user who is an Operator of both services.")
+            raise Refused(
+                why, "Ask a user with the role Operator for both services to set up this run again."
+            )
 
 
 def _shown(service: Target, target: Target) -> str:

@@ -19,11 +19,11 @@ def why_lasting(
     if action == CUT and called:
         return f"{service.name} can't reach {called.name} until the fault ends."
     if action == CUT:
-        return f"No other node takes over, so {gone.name} is out of reach until the fault ends."
+        return f"No other node takes over, so {gone.name} is unreachable until the fault ends."
     if action == PAUSE:
         return f"No other node takes over, so {gone.name} hangs until the fault ends."
     watchable = calls._watchable(service).nodes if action == KILL else ()
     reasons = [restarters.why_left_down(node) for node in watchable]
     if reasons and all(reasons):
-        return f"Nothing is known to restart {service.name} before chaosboard does: {reasons[0]}."
+        return f"{service.name} will probably stay down until chaosboard restarts it: {reasons[0]}."
     return ""

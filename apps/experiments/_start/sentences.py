@@ -84,7 +84,7 @@ def warning(recipe: Recipe, why_outage_lasts: str) -> str:
         return why_outage_lasts
     if values["allowed"] == "errors":
         return f"{why_outage_lasts} The time limit counts from the {'restart' if recipe.kills else 'end of the fault'}."
-    return f"{why_outage_lasts} If users notice that, the run fails with this limit."
+    return f"{why_outage_lasts} If users notice the outage, the run exceeds the allowed impact and fails."
 
 
 def _hit(recipe: Recipe) -> list[str]:

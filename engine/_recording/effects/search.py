@@ -168,11 +168,12 @@ class _Search:
             if p.why_not
         ]
         self._notes += [
-            f"The test data is also in {p.label}. chaosboard reads it from a more reliable place instead."
+            f"The test data is also in {p.label}. That place is not checked, because another place is more reliable."
             for p in spare
         ]
         self._notes += [
-            f"The test data is also in {p.label}. The journey has enough data checks." for p in chosen[room:]
+            f"The test data is also in {p.label}. That place is not checked, because the journey can't have more data checks."
+            for p in chosen[room:]
         ]
         taken, found = {effect["name"] for effect in own}, []
         for place in chosen[:room]:

@@ -52,7 +52,8 @@ def check(command: Sequence[str]) -> None:
         )
     if seccomp.why_not_available():
         raise Refused(
-            "Can't watch a command here: that needs Linux 5.6, and SYS_PTRACE in a container. It also doesn't work under `exec`.",
+            "Can't record a command's requests here. Recording needs Linux 5.6 or later, and can't run under `exec`. "
+            "In a container, it also needs SYS_PTRACE.",
             f"Meet these requirements, or {INSTEAD}",
         )
 

@@ -29,10 +29,11 @@ NAMES = {
     "read your writes": Anomaly("Read-your-writes violation", "A client did not see its own write."),
     "monotonic reads": Anomaly("Non-monotonic read", "A client saw an older value after a newer one."),
     "monotonic writes": Anomaly(
-        "Non-monotonic writes", "A later write of a client was visible before an earlier one."
+        "Non-monotonic writes", "A client's writes became visible in a different order than it made them."
     ),
     "writes follow reads": Anomaly(
-        "Writes-follow-reads violation", "A write was visible before the write it was based on."
+        "Writes-follow-reads violation",
+        "A client read a value and then wrote. Its write became visible before the value that it had read.",
     ),
     "out of bounds": Anomaly(
         "Impossible count", "A counter's total did not match the increments that clients made."

@@ -123,7 +123,7 @@ def capture(node: Node, peers: Sequence[Node], to: str, back: bool) -> Captured:
         why = f"Patroni can't switch over to {to}: it is not a {'synchronous' if synchronous else 'running'} replica."
         raise Refused(why, f"Choose from: {join(fit)}.")
     if back and synchronous and len(replicas) > len(synchronous):
-        why = f"{node.name} might not become the leader again, because only a synchronous replica can."
+        why = f"{node.name} might not become the leader again: Patroni switches over only to a synchronous replica."
         raise Refused(why, "Leave out `back`.")
     api.switchover({"candidate": ""})  # checks the login: Patroni then rejects a request without a leader
     return {"patroni": api.url, "leader": leader, "candidate": candidate, "back": back, **servers.captured}

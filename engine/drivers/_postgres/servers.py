@@ -209,7 +209,7 @@ def let_in(source: str, to: str) -> None:
     except psycopg.Error as error:
         text = str(error).strip().splitlines()[-1]
         raise Refused(
-            f"{to} would not let the old primary follow it: {text}.",
+            f"After a switchover, the old primary could not replicate from {to}: {text}.",
             "Allow replication from the old primary in pg_hba.conf.",
         ) from None
 

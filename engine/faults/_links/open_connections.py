@@ -16,7 +16,7 @@ class _OpenConnectionsFault(_LinkFault):
     idle: float = param(
         0.0,
         unit="duration",
-        help="Journeys and probes pause for the injection, and resume after this time.",
+        help="Journeys and probes pause before the fault is injected. They resume this long after the injection.",
         most=30.0,
     )
     may_miss: bool = param(False, help="Count the fault as tested even if no open connection is affected.")

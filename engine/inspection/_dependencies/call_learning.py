@@ -24,7 +24,7 @@ from engine.text import count, join
 NET_RAW = 13  # the capability
 SAMPLED = "Short connections may have been missed. Run chaosboard as root to see them."
 UNSEEN = "The calls of "
-BUSY = "Short connections may have been missed: the host was busy, or allows no real-time priority."
+BUSY = "Short connections may have been missed: the host was busy, or doesn't let chaosboard run at real-time priority."
 
 
 class Dependency(NamedTuple):

@@ -22,7 +22,7 @@ def shortfall(capacity: float, rate: float) -> str:
     """A capacity above the rate can still be too low, so the sentence names the reserve."""
     return (
         f"The application completes the journey at most {capacity:.3g} times per second. "
-        f"A rate of {rate:g}/s needs a capacity of {needed_for(rate):.3g}/s to catch up after a fault."
+        f"To catch up after a fault at a rate of {rate:g}/s, it must be able to complete {needed_for(rate):.3g}/s."
     )
 
 

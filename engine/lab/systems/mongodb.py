@@ -41,7 +41,7 @@ class Mongodb(System):
 
     def __post_init__(self) -> None:
         if self.arbiter and self.nodes < 2:
-            raise ValueError("An arbiter has no data. Use at least 2 nodes.")
+            raise ValueError("An arbiter stores no data, so it can't be the only node. Use at least 2 nodes.")
 
     def lay_out(self, site: Site) -> list[Server]:
         rows = zip(self.names, site.places, site.ports(27017), strict=True)

@@ -21,7 +21,7 @@ VARIABLES = (FILE, FOLDERS, CURL, REQUESTS, AWS, NODE, GRPC)
 CA = "ca.pem"  # in the folder: chaosboard's CA alone
 UNREADABLE = "Can't read {}={}, so its clients may not trust chaosboard's CA. Correct or unset the variable."
 HIDDEN = (
-    "The script's default for {} no longer applies. "
+    "The script's default for {} is ignored, because `exec` sets that variable. "
     "Set the variable before you run `exec`, so that `exec` extends your value."
 )
 

@@ -95,10 +95,8 @@ def test_without_a_journey_a_worker_has_no_limit_for_users(ada, voting):
 def test_the_limit_starts_after_the_fault_if_nothing_restarts_the_node(ada, voting, monkeypatch, why, limits):
     monkeypatch.setattr(restarters, "why_left_down", lambda node: why)
     assert saved(ada, voting["db"].pk)["expect"] == limits
-    assert ("Nothing is known to restart db" in text(summary(ada, voting["db"]))) is bool(why)
-    assert ("the run fails with this limit" in text(summary(ada, voting["db"], allowed="outage"))) is bool(
-        why
-    )
+    assert ("db will probably stay down" in text(summary(ada, voting["db"]))) is bool(why)
+    assert ("exceeds the allowed impact" in text(summary(ada, voting["db"], allowed="outage"))) is bool(why)
     assert saved(ada, voting["db"].pk, allowed="outage")["expect"] == OUTAGE
 
 

@@ -135,6 +135,6 @@ def test_the_plan_says_how_long_a_sound_application_takes() -> None:
 
 def test_a_capacity_above_the_rate_is_explained_by_the_reserve() -> None:
     assert (
-        "at most 1.35 times per second. A rate of 1/s needs a capacity of 1.67/s"
+        "at most 1.35 times per second. To catch up after a fault at a rate of 1/s, it must be able to complete 1.67/s"
         in capacity_search.shortfall(1.35, 1)
     )

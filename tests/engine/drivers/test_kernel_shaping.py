@@ -124,7 +124,7 @@ def test_without_a_packet_queue_a_foreign_queueing_discipline_is_refused(
     three: Target, state: Path, foreign: Space, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(packet_queue, "available", lambda: False)
-    with pytest.raises(Refused, match=r"queueing discipline already \(tbf\).*nft_queue"):
+    with pytest.raises(Refused, match=r"already has a queueing discipline \(tbf\).*nft_queue"):
         inject(state, three, Bandwidth(nodes=["n1"], between="peers"))
     assert undo.records(state) == []
     assert tables(foreign) == ""

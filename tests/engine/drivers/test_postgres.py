@@ -257,7 +257,7 @@ def test_what_cannot_be_done_safely_is_refused_in_words(pair: Pair, state: Path)
         prepared(state, standby)
     with pytest.raises(Refused, match="Leave out `back`"):
         prepared(state, node, TransferLeader(back=True))
-    with pytest.raises(Refused, match=f"no standby n9. There are: {standby.address}"):
+    with pytest.raises(Refused, match=f"no standby n9. Choose from: {standby.address}"):
         prepared(state, node, TransferLeader(to="n9"))
     with pytest.raises(Refused, match="Control it with the process driver"):
         prepared(state, Node(leader, node.address, kind="postgres"))

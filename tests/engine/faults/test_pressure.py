@@ -228,7 +228,7 @@ def test_a_share_is_of_what_is_available(opener: Opener, state: Path) -> None:
 def test_so_much_that_the_host_would_be_in_danger_is_refused(openers: list[Opener], state: Path) -> None:
     available = reserves.memory_available()
     room = available - reserves.memory_kept()
-    with pytest.raises(Refused, match=r"must remain \(a tenth of it, at least 256 MiB\)"):
+    with pytest.raises(Refused, match=r"must remain free \(10% of its memory, at least 256 MiB\)"):
         prepared(state, openers[0].node, "memory", size=f"{available}B")
     prepared(state, openers[0].node, "memory", size=f"{int(room * 0.7)}B")  # written down, not yet taken
     with pytest.raises(Refused, match="must remain"):
@@ -340,7 +340,7 @@ def test_a_node_gets_no_space_left_and_writes_again(opener: Opener, tmp_path: Pa
     assert said["full"] == "No space left on device 0"
     assert said["healed"] == "clean written"
     assert said["left"] == "8"
-    assert "of memory cannot be taken" in said["memory"]
+    assert "of memory: this host has" in said["memory"]
 
 
 def test_a_disk_that_must_not_be_filled_is_refused(opener: Opener, state: Path, tmp_path: Path) -> None:

@@ -87,7 +87,7 @@ def test_a_network_that_would_be_gone_with_it_is_refused_and_nothing_is_killed(s
     try:
         until(lambda: networks.elsewhere(victim.pid) and psutil.Process(victim.pid).name() == "sleep")
         node = Node("n1", "10.77.0.1:80", control="process", control_params={"pid": victim.pid})
-        with pytest.raises(Refused, match="ends with the process"):
+        with pytest.raises(Refused, match="would delete its network namespace"):
             hurt(state, node, Kill(), "kill")
         assert undo.records(state) == []
         hurt(state, node, Pause(), "pause")  # which ends nothing

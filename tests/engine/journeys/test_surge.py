@@ -30,7 +30,10 @@ def test_a_surge_is_written_as_it_was_read() -> None:
     [
         ({"factor": 1}, "surge.factor: Enter a number above 1, up to 100."),
         ({"factor": "4x"}, "surge.factor: Enter a number above 1, up to 100."),
-        ({"factor": 2, "hold": "1m"}, "surge.hold: This value leaves no time to recover."),
+        (
+            {"factor": 2, "hold": "1m"},
+            "surge.hold: The surge lasts too long to confirm a recovery within the timeout.",
+        ),
     ],
 )
 def test_a_surge_with_a_mistake_is_refused(surge: Any, problem: str) -> None:

@@ -129,8 +129,8 @@ def test_a_url_with_several_hosts_is_a_node_for_each() -> None:
 @pytest.mark.parametrize(
     ("nodes", "message"),
     [
-        ([{"address": "redis://a,b"}, {"address": "c:1"}], "must be the only node"),
-        ([{"address": "redis://a,b", "driver": {"process": {"pid": 2}}}], "without driver"),
+        ([{"address": "redis://a,b"}, {"address": "c:1"}], "must be the only entry"),
+        ([{"address": "redis://a,b", "driver": {"process": {"pid": 2}}}], "can't have a driver"),
         ([{"address": "redis://" + ",".join(["a"] * 51)}], "more than 50 hosts"),
         ([{"address": "redis://:secret@a,"}], "needs a host and a port"),
     ],

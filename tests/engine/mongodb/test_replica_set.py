@@ -228,7 +228,7 @@ def test_a_chosen_member_takes_over_and_hands_back(cluster: Cluster) -> None:
 
     with pytest.raises(Refused, match="it is a secondary"):
         prepare(other.name)
-    with pytest.raises(Refused, match=f"There are: .*{other.doors[0].listen}"):
+    with pytest.raises(Refused, match=f"Choose from: .*{other.doors[0].listen}"):
         prepare(first, to="n9")
     record = undo.inject(cluster.state, prepare(first, to=other.doors[0].listen, back=True))
     assert primary(cluster) == other.name

@@ -46,5 +46,5 @@ def test_a_run_that_cannot_start_names_the_service_without_a_process(tmp_path, s
 
 
 def test_an_unknown_burst_names_the_choices():
-    with pytest.raises(BadInput, match="Use jobs or requests"):
+    with pytest.raises(BadInput, match="Use `jobs` or `requests`"):
         Experiment.from_dict(PLAIN | {"burst": ["many"]})

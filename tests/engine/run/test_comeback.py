@@ -232,7 +232,7 @@ def test_a_command_that_has_exited_is_started_again_and_ends_with_the_assessment
 
 
 def test_an_unknown_value_of_exited_is_refused() -> None:
-    with pytest.raises(BadInput, match="Use remember or start"):
+    with pytest.raises(BadInput, match="Use `remember` or `start`"):
         Experiment.from_dict(
             {"name": "x", "target": "web", "steady_state": [{"probe": "tcp"}], "exited": "yes"}
         )

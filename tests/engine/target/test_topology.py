@@ -228,7 +228,7 @@ def test_what_is_none_is_said_in_words(text: str, links: list[str], part: str) -
         ("one-alone n9", 3, "no node called 'n9'"),
         ("one-way all", 3, "blocks no link"),
         ("bridge minority", 9, "The bridge must be a single node"),
-        ("zone-from-zone a nowhere", 3, "tagged nowhere. There are: a, b"),
+        ("zone-from-zone a nowhere", 3, "tagged nowhere. Choose from: a, b"),
         ("zone-from-zone a a", 3, "n1 would be on both sides"),
     ],
 )
