@@ -182,7 +182,7 @@ def _circle(cycle: list[CycleEdge]) -> Iterable[str]:
     if len(cycle) == 2:
         yield "Each transaction must have come before the other, so no order is possible."
     else:
-        yield f"This leads back to T{cycle[0]['from']}, so these {len(cycle)} transactions can't be put in any order."
+        yield f"The cycle returns to T{cycle[0]['from']}, so these {len(cycle)} transactions can't be put in any order."
 
 
 def _sure(seen: Counterexample) -> list[ShownOperation]:

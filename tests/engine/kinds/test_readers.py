@@ -235,5 +235,5 @@ def test_joined_nodes_keep_no_selector_that_finds_only_some() -> None:
 
 
 def test_a_former_leader_of_an_uninstalled_kind_stays_down() -> None:
-    with pytest.raises(Refused, match="kind gone is unknown"):
+    with pytest.raises(Refused, match="service type gone is unknown"):
         _former_leaders.command({"led": {"kind": "gone", "followers": {"a:1": "n2"}}}, ["server"])
