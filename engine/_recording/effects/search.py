@@ -173,7 +173,8 @@ class _Search:
             if chosen
         ]
         self._notes += [
-            f"The test data is also in {p.label}. The journey has enough data checks." for p in chosen[room:]
+            f"The test data is also in {p.label}. That place is not checked, because the journey can't have more data checks."
+            for p in chosen[room:]
         ]
         taken, found = {effect["name"] for effect in own}, []
         for place in chosen[:room]:

@@ -129,8 +129,8 @@ def test_a_url_with_several_hosts_is_a_node_for_each() -> None:
 @pytest.mark.parametrize(
     ("nodes", "message"),
     [
-        ([{"address": "redis://a,b"}, {"address": "c:1"}], "must be the only node"),
-        ([{"address": "redis://a,b", "driver": {"process": {"pid": 2}}}], "without driver"),
+        ([{"address": "redis://a,b"}, {"address": "c:1"}], "must be the only entry"),
+        ([{"address": "redis://a,b", "driver": {"process": {"pid": 2}}}], "can't have a driver"),
         ([{"address": "redis://" + ",".join(["a"] * 51)}], "more than 50 hosts"),
         ([{"address": "redis://:secret@a,"}], "needs a host and a port"),
     ],
@@ -235,5 +235,5 @@ def test_joined_nodes_keep_no_selector_that_finds_only_some() -> None:
 
 
 def test_a_former_leader_of_an_uninstalled_kind_stays_down() -> None:
-    with pytest.raises(Refused, match="kind gone is unknown"):
+    with pytest.raises(Refused, match="service type gone is unknown"):
         _former_leaders.command({"led": {"kind": "gone", "followers": {"a:1": "n2"}}}, ["server"])
