@@ -48,6 +48,7 @@ def play(application: Application, pattern: str, keep: Path) -> None:
             if re.search(pattern, file.stem) and not file.exists():
                 keep.mkdir(parents=True, exist_ok=True)
                 file.write_text(json.dumps(dashboard.assess()))
+                shutil.copytree(board.state / "runs", file.with_suffix(""), dirs_exist_ok=True)
     finally:
         board.command.end()
 
