@@ -61,11 +61,12 @@ def stacks(lines: Sequence[str], application: Application) -> list[Stack]:
 
 
 def call(frame: Frame) -> str:
+    function = frame.function.rpartition("<locals>.")[2]  # py-spy also names the functions around it
     if name := package(frame):
-        return f"{name}.{frame.function}"
+        return f"{name}.{function}"
     if match := re.search(rf"{_STANDARD}(.+?)(?:/__init__)?\.py", frame.file):
-        return f"{match[1].replace('/', '.')}.{frame.function}"
-    return frame.function
+        return f"{match[1].replace('/', '.')}.{function}"
+    return function
 
 
 def package(frame: Frame) -> str:

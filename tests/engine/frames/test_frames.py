@@ -213,6 +213,13 @@ def test_a_process_that_runs_inside_an_installed_package_owns_its_files() -> Non
     assert trace.location == "prices.py:7"
 
 
+def test_a_nested_function_of_a_library_is_named_without_those_around_it() -> None:
+    nested = "BaseManager._get_queryset_methods.<locals>.create_method.<locals>.manager_method"
+    trace = read_stack(python(f"{ROOT}/a.py f", f"{SITE}/django/db/models/manager.py {nested}"), ROOT, [])
+    assert trace
+    assert trace.call == "django.manager_method"
+
+
 @pytest.mark.parametrize("text", ["", "{", "GET /a.js:3 200", "started\n  at 10:41:07", '{"a":' + "[" * 2000])
 def test_text_without_frames_is_no_trace(text: str) -> None:
     assert read(text) is None
