@@ -293,3 +293,12 @@ def test_a_quick_assessment_has_its_time_limit_and_no_tipping_point(admin_client
     plan = Assessment.objects.get().plan
     asked = {name for step in plan["steps"] for name in step["questions"].values()}
     assert (plan["time_limit"], "down" in asked, "tipping-point" in asked) == (180, True, False)
+
+
+def test_selecting_a_quick_assessment_shortens_the_duration_in_the_summary(admin_client, entry) -> None:
+    def longest(form: dict[str, str]) -> int:
+        page = admin_client.post(f"/services/{entry.pk}/assess/", form, headers={"HX-Request": "true"})
+        (minutes,) = re.findall(r'id="duration">\w+ to (\d+)\smin', page.text)
+        return int(minutes)
+
+    assert longest({"quick": "on"}) <= 6 < longest({"restart": "on"})
