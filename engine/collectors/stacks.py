@@ -3,6 +3,7 @@ import time
 from concurrent.futures import Future, wait
 from dataclasses import dataclass
 from functools import cached_property
+from typing import ClassVar
 
 from engine import _frames
 from engine.collectors import Collector, NodeRecording, WatchedNode, _code_lines
@@ -16,6 +17,7 @@ from engine.target import WORKER
 DURING = (5.0, 6.5, 8.0, 16.0, 24.0)
 AFTER = (1.0, 3.0, 8.0)  # seconds after the rollback
 LAST_SAMPLE = 1.5  # seconds that the end of a run waits for all nodes together
+FIRST_COMPARISON = 20.0  # further seconds while a hang has no sample after its rollback, as on a busy host
 MAX_NODES = 5  # of one service
 MAX_FAULTS = 16  # of one run
 MAX_ROWS = 6  # of one node and fault
@@ -26,6 +28,8 @@ _sampling = threading.Semaphore(2)  # bounds the load on the host
 @dataclass(frozen=True)
 class Stacks(Collector):
     """Where the threads of an application waited while a fault left its calls unanswered."""
+
+    _extra_time: ClassVar[float] = FIRST_COMPARISON
 
     def poll(self, watched: WatchedNode) -> None:
         if "watch" not in watched.memory and _is_wanted(watched):
@@ -94,10 +98,10 @@ class _Watch:
         self._start(due)
 
     def finish(self, deadline: float) -> None:
-        self._collect(deadline)
-        if time.monotonic() < deadline:
+        self._collect(self._extended(deadline))
+        if time.monotonic() < self._extended(deadline):
             self._start({fault: hang.after for fault, hang in self._hangs.items() if hang.waiting()})
-            self._collect(deadline)
+            self._collect(self._extended(deadline))
         watched = self._watched
         for fault, hang in self._hangs.items():
             rows = hang.rows()[:MAX_ROWS]
@@ -117,6 +121,11 @@ class _Watch:
                 watched.record(
                     {**common, **native, "missing": missing, "why": watched.mask(why)}, at=hang.during[-1].at
                 )
+
+    def _extended(self, deadline: float) -> float:
+        """Without a comparison, no stack counts as caused by the fault, and a finding gets no line of code."""
+        is_needed = any(hang.lacks_comparison for hang in self._hangs.values())
+        return deadline + FIRST_COMPARISON if is_needed else deadline
 
     def _start(self, wanted_by: dict[str, list[Sample]]) -> None:
         if wanted_by and not self._pending:

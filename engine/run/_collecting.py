@@ -66,13 +66,14 @@ class CollectorThread(threading.Thread):
         self._size = 0
         self._service = ""  # whose node is being polled
         self._error = ""
+        self._extra_time = 0.0
 
     def run(self) -> None:
         try:
             collector = collectors.REGISTRY.get(self.name)()
             if not collector.applies(self._services, self._others):
                 return
-            pause = 0.0
+            pause, self._extra_time = 0.0, collector._extra_time
             while not self._ended.wait(pause):
                 spent = self._call(collector.poll)
                 self._append("")  # an empty recording says that all nodes were polled
@@ -86,8 +87,8 @@ class CollectorThread(threading.Thread):
             self._cleanup.close()
 
     def problem(self, deadline: float) -> str:
-        """Waits for the last poll until `deadline`, in monotonic seconds. Returns what went wrong, or ""."""
-        self.join(max(0.0, deadline - time.monotonic()))
+        """Waits for the last poll until `deadline` and the collector's extra time. Returns what went wrong, or ""."""
+        self.join(max(0.0, deadline + self._extra_time - time.monotonic()))
         self._file = None  # the analysis reads it now
         where = f" on {self._service}" if self._service else ""
         if self._error:

@@ -38,6 +38,11 @@ class Hang:
                     found[frames] = sample
         return found
 
+    @property
+    def lacks_comparison(self) -> bool:
+        """Whether threads have waited, and no sample shows yet where they are without the fault."""
+        return bool(self.waiting()) and not self._comparisons()
+
     def rows(self) -> list[tuple[int, Json]]:
         """Each row with the time of its sample, the most telling first."""
         rows: list[tuple[int, Json]] = []
@@ -65,7 +70,7 @@ class Hang:
         if read[-1].has_event_loop:
             is_asyncio = any("/asyncio/" in stack.text for stack in read[-1].stacks.values())
             return f"calls that wait in an event loop are on no thread's stack. {UNDER_EXEC if is_asyncio else LOG_ERRORS}"
-        if self.waiting() and not self._comparisons():
+        if self.lacks_comparison:
             return "it could not be read after the rollback, for comparison. Run the test again."
         return f"no thread was seen waiting in the service's own code because of the fault. {LOG_ERRORS}"
 
