@@ -190,10 +190,15 @@ def _missing(finding: Finding, observation: Observation, source: Source | None) 
     if any(row.get("native") for row in _logged.rows(observation, "stacks", service)):
         return ""  # as of a server that others wrote in C
     collectors = ("stacks", "logs") if observation.has(Trait.SILENT) else ("logs",)
-    reasons = (row.get("missing") for name in collectors for row in _logged.rows(observation, name, service))
+    rows = [row for name in collectors for row in _logged.rows(observation, name, service)]
+    waited = {row["node"] for row in rows if row.get("peer")}  # the other nodes may have had no call
+    reasons = (row.get("missing") for row in sorted(rows, key=lambda row: row.get("node") not in waited))
     silent = f"{service} logged no traceback for this. Log the errors of its calls with their stack."
     if any(log.trace for log in _logged.logs(observation, service)):
         silent = f"{service} logged errors, but none of its tracebacks is about this failure. The run's report lists them."
+    elif observation.part and any(_logged.source("log", row).trace for row in rows if row.get("new")):
+        # On a busy host, a line may be read only after its try has ended.
+        silent = f"{service} logged tracebacks, but it is unclear which belongs to this call. The run's report lists them."
     return next(filter(None, reasons), silent)
 
 

@@ -108,6 +108,13 @@ def test_a_slow_shutdown_belongs_to_the_last_call_that_was_hit(back_at, expected
     assert [(each.kind, each.location) for each in report(PLAN, [run]).findings] == expected
 
 
+def test_a_traceback_that_was_read_after_its_try_is_neither_quoted_nor_denied():
+    run = traced_run(PLAN, {LOST: [{"missing": ["charged"]}] * 3})
+    run.result.measurements["logs"] = logged(traceback(17, "OSError: reset"), at=99.0, last_at=99.0)
+    (found,) = report(PLAN, [run]).findings
+    assert (found.location, "unclear which belongs to this call" in found.missing) == (None, True)
+
+
 def test_an_exit_outside_of_all_tries_leaves_crash_open():
     whole = report(PLAN, [traced_run(PLAN, exits=[{"at": 900.0, "status": 1}])])
     assert {each.kind: each.state for each in whole.kinds}["crash"] == "not-tested"

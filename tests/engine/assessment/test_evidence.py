@@ -69,6 +69,12 @@ def test_a_finding_without_a_location_gives_the_reason_of_the_collector():
     assert found.missing == "Install py-spy."
 
 
+def test_the_reason_is_that_of_the_node_whose_thread_waited_on_a_socket():
+    idle = {"service": "api", "node": "n0", "missing": "No thread waited."}
+    held = [row(traceback(41), new=False, peer="127.0.0.1:9"), idle | {"node": "n1", "missing": "Try again."}]
+    assert finding_of(HANG, stacks=[idle, *held]).missing == "Try again."
+
+
 def test_a_proxy_gets_its_own_setting_and_is_not_asked_for_a_stack():
     stacks = [{"service": "api", "node": "n1", "missing": "No stack.", "programs": ["nginx"]}]
     found = finding_of(HANG, stacks=stacks)
