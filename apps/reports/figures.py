@@ -105,7 +105,7 @@ def _users(result: Result) -> Iterator[Figure]:
     yield Figure("impact", "Impact on users", result.impact, words)
     yield from _recovery(users.recovery, "users.recovery", "Users: ")
     for key, name, show in (
-        ("requests", "Requests during faults", count),
+        ("requests", "Requests from the fault until recovery", count),
         ("failed", "Requests with an error or no answer", count),
         ("timed_out", "Requests without an answer in time", count),
         ("usual_p99", "Usual latency, p99", seconds),

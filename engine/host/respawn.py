@@ -86,10 +86,21 @@ def capture(pid: int, restart_command: list[str] | None = None, login: tuple[str
         launch["argv"], launch["program"] = [*before, executable(launch) or argv[0], *argv[1:]], ""
     launch["output"] = _regular(f"/proc/{pid}/fd/1")
     launch["errors"] = _regular(f"/proc/{pid}/fd/2")
+    _check_logs(pid, launch)
     launch["standing"] = standing.capture(pid)
     if scope := scopes.of(pid):
         launch["scope"] = scope
     return launch
+
+
+def _check_logs(pid: int, launch: Launch) -> None:
+    """Another user may have opened the log for the process, as a shell does for `sudo -u app server > log`."""
+    for log in (launch["output"], launch["errors"]):
+        if log and os.path.exists(log) and not os.access(log, os.W_OK):
+            raise Refused(
+                f"{describe(pid)} logs to {log}. chaosboard may not write there, so it could not restart the process.",
+                "Make that file writable for chaosboard's user, or run chaosboard as root.",
+            )
 
 
 def _check_own_command(pid: int, launch: Launch) -> None:

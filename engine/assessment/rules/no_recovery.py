@@ -34,6 +34,9 @@ class NoRecovery(Rule):
             return None
         if not (why := measured.why_not_recovered(result)):
             return Clear()
+        if stuck := next((fault for fault in result.faults if fault.state != "clean"), None):
+            reason = f"Recovery: chaosboard could not roll back its fault: {stuck.text}"
+            return NotMeasured(reason, "Start the node, and assess again.", is_inconclusive=True)
         if result.doubt:
             reason = f"Recovery: {result.doubt}"
             return NotMeasured(reason, "Assess again on a less busy host.", is_inconclusive=True)

@@ -228,6 +228,10 @@ UNKNOWN = {
     "short fault": lambda r: no_failover(r, 60.0, Verdict.UNKNOWN),
     "unread data": lambda r: replace(r, operations=replace(r.operations, lost=None)),
     "no effect": lambda r: replace(r, faults=(replace(r.faults[0], untested="the process was not stopped"),)),
+    "failed rollback": lambda r: replace(
+        with_failed(r, "nodes recovered", "Not recovered: n1"),
+        faults=(replace(r.faults[0], state="unverified"),),
+    ),
     "busy host": lambda r: replace(with_failed(r, "nodes recovered", "Not recovered: n1"), doubt="a gap"),
 }
 

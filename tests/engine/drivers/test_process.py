@@ -90,6 +90,17 @@ def test_a_rollback_ends_the_shutdown_that_a_lost_run_began(napper: Napper, fate
     until(lambda: processes.listeners(napper.port))
 
 
+def test_a_process_is_not_killed_if_its_log_could_not_be_opened_again(tmp_path, monkeypatch) -> None:
+    log, access = tmp_path / "app.log", os.access
+    with log.open("w") as output, subprocess.Popen(["sleep", "61"], stdout=output) as sleeper:
+        monkeypatch.setattr(os, "access", lambda path, mode: path != str(log) and access(path, mode))
+        try:
+            with pytest.raises(Refused, match=f"logs to {log}"):
+                respawn.capture(sleeper.pid)
+        finally:
+            sleeper.kill()
+
+
 def test_a_killed_process_is_started_again_as_it_was(napper: Napper) -> None:
     driver = Process(pid=napper.pid)
     before = respawn.capture(napper.pid)
