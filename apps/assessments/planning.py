@@ -18,6 +18,7 @@ from apps.targets._seen import seen_calls
 from apps.targets.models import Target
 from apps.targets.services import complete, needed_by
 from engine.assessment import NotTested, Options, Plan, planning
+from engine.assessment._cluster import planning as of_store
 from engine.errors import Refused
 from engine.experiment import Experiment
 from engine.json_object import Json
@@ -85,7 +86,8 @@ class _Scope:
         rows = self._rows.values()
         services = {service.name: service for service in with_journeys(map(self._described, rows))}
         limits = {row.name: row.environment.max_duration for row in rows if row.environment.max_duration}
-        allowed = objectives.of_service(self._entry.name).lost_writes
+        is_store = of_store.is_store(services[self._entry.name])
+        allowed = objectives.of_service(self._entry.name).lost_writes if is_store else 0
         plan = planning.plan(
             services[self._entry.name],
             list(services.values()),

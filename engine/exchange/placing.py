@@ -252,7 +252,7 @@ def _described_nodes(draft: Draft, url: str, left_out: list[Problem]) -> list[No
                 left_out.append(Problem(step.where, f"Add a driver for {victim}.", step.line))
             elif "index" in victim.params and step.nodes not in ("one", str(len(pods))):
                 why = (
-                    f"The number of {victim} is unknown. "
+                    f"Can't tell which of the numbered pods {victim} is. "
                     f"Add the other pods as nodes, because the imported fault targets {step.nodes}."
                 )
                 left_out.append(Problem(step.where, why, step.line))

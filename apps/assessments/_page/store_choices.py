@@ -4,11 +4,15 @@ from apps import sites
 from apps.targets.models import Target
 from engine.assessment._cluster import planning as of_store
 from engine.clients._usage import containers
+from engine.parameters import build
+from engine.target import Target as EngineTarget
+from engine.target.connection import Connection
 
 
 def store_choices(target: Target) -> dict[str, object]:
-    service = target.to_engine()
-    if not of_store.is_store(service):
+    connection = build(Connection, target.connection)  # the nodes would cost queries, and don't matter yet
+    if not of_store.is_store(EngineTarget(target.name, (), kind=target.kind, connection=connection)):
         return {}
-    noun, names = containers(service) if target.site in sites.here() or not target.local else ("", [])
+    is_reachable = target.site in sites.here() or not target.local
+    noun, names = containers(target.to_engine()) if is_reachable else ("", [])
     return {"is_store": True, "like_noun": noun, "like_names": names}

@@ -25,7 +25,12 @@ def finding_of(key: str, report: Report) -> Finding:
         raise BadInput([Problem("--verify", f"The earlier assessment has no finding {key!r}; {hint}")])
     if not known[key].step:
         raise BadInput(
-            [Problem("--verify", f"The baseline lacks the `step` of {key}. Use the whole --json file.")]
+            [
+                Problem(
+                    "--verify",
+                    f"In the baseline, finding {key} has no `step` field. Use the whole --json file.",
+                )
+            ]
         )
     return known[key]
 

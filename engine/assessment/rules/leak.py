@@ -41,7 +41,7 @@ class Leak(Rule):
     identity = ("service",)
     category = RECOVERY
     explains = (kinds.NO_RECONNECT,)
-    needs = "repeated errors, and a caller whose process chaosboard can read"
+    needs = "repeated errors, and access to the calling service's process"
     about = About.POOL
 
     def is_tested_by(self, observation: Observation) -> bool:

@@ -86,9 +86,7 @@ class Cluster:
             narrow = f", or name your namespaces in {NAMESPACES}" if is_everywhere else ""
             notes.append(f"Grant the rights of {join(sorted(roles))}{narrow}.")
         if self._unread:
-            notes.append(
-                f"Dependencies may be missing: no answer in time for {listed(sorted(self._unread))}."
-            )
+            notes.append(f"Dependencies may be missing: reading {listed(sorted(self._unread))} timed out.")
         return " ".join(notes)
 
 

@@ -135,7 +135,8 @@ class DataRequests:
             )
         if self.add and not self.list:
             raise BadParameter(
-                "list", "This field is required when `add` is set. Enter the request that reads the set."
+                "list",
+                "This field is required when `add` is set. Enter the request that lists all added items.",
             )
         _check_paths(self, "acknowledged", "swapped", "items")
 
