@@ -76,7 +76,9 @@ class Reader(Generic[T]):
     def unknown_like(self, answer: T) -> BadInput:
         names = sorted(self.names(answer))
         shown = names if len(names) <= MAX_NAMES else [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES:,} more"]
-        remedy = f"It has {join(shown)}." if names else "There are none yet. Create one, or assess without a name."
+        remedy = (
+            f"It has {join(shown)}." if names else "There are none yet. Create one, or assess without a name."
+        )
         return BadInput([Problem("like", f"{self.service.name} has no {self.noun} {self.like}. {remedy}")])
 
     def as_like_has(self, settings: str) -> str:
