@@ -20,7 +20,7 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack
 from functools import partial
 from pathlib import Path
@@ -42,12 +42,13 @@ class Goal(NamedTuple):
     share: float  # of the last release's time
     first_defect: float | None = None  # seconds
     without_timeout: int = 0  # calls
+    peer_delay: float = 0  # seconds, for an application whose first run fills two cores by itself
 
 
 GOALS = {
     "three": Goal(partial(applications.of_services, applications.THREE), 0.65, 60, 2),
     "shop": Goal(applications.shop, 0.5),
-    "eleven": Goal(partial(applications.of_services, applications.ELEVEN), 0.65, 90, 13),
+    "eleven": Goal(partial(applications.of_services, applications.ELEVEN), 0.65, 90, 13, peer_delay=100),
 }
 
 
@@ -107,9 +108,11 @@ def measure(
             os.environ["CHAOSBOARD_STATE"] = str(folder / "state")
             files.append(stack.enter_context(GOALS[name].start(folder)))
         with ThreadPoolExecutor() as pool:
-            jobs = [
-                pool.submit(assess, f, form, code) for f, code in zip(files, versions.values(), strict=True)
-            ]
+            jobs: list[Future[Measured]] = []
+            for file, code in zip(files, versions.values(), strict=True):
+                if jobs:
+                    time.sleep(GOALS[name].peer_delay)  # Keeps the two first runs apart.
+                jobs.append(pool.submit(assess, file, form, code))
         results = {version: job.result() for version, job in zip(versions, jobs, strict=True)}
         if changed and form == "full":
             results["--changed"] = assess(files[0], "changed", ROOT)
