@@ -55,7 +55,11 @@ def _adapter(field: Any) -> Callable[[Any], Any] | None:
     adapt = partial(field.get_db_prep_save, connection=connections[DEFAULT_DB_ALIAS])
     if isinstance(field, DateTimeField):
         return cache(adapt)  # it takes long, and rows often share their times
-    return (lambda value: orjson.dumps(value).decode()) if isinstance(field, JSONField) else None
+    return _json if isinstance(field, JSONField) else None
+
+
+def _json(value: Any) -> str | None:
+    return None if value is None else orjson.dumps(value).decode()
 
 
 def _field(model: type[Model], name: str) -> Any:

@@ -1,12 +1,14 @@
 """Metrics for Prometheus, read from the database when they are asked for."""
 
 from collections.abc import Iterable, Iterator, Mapping
+from datetime import timedelta
 from typing import Any
 
 from django.conf import settings
 from django.contrib.auth.decorators import login_not_required
 from django.db.models import Count, OuterRef, QuerySet, Subquery
 from django.http import HttpRequest, HttpResponse
+from django.utils import timezone
 from django.views.decorators.http import require_safe
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 from prometheus_client.core import GaugeMetricFamily
@@ -17,14 +19,22 @@ from apps.accounts.roles import sight
 from apps.dashboard import board_state
 from apps.dashboard.latest import Latest
 from apps.experiments.models import Experiment
-from apps.monitors import certificates
-from apps.monitors.models import Incident
+from apps.monitors import _heartbeats, _nodes, certificates
+from apps.monitors.models import Heartbeat, Incident, RoleChange
 from apps.runs.models import Figures, Injection, Run
 from apps.targets.models import Node, Target
 from engine import VERSION
 from engine.state import halted
 
 Samples = Mapping[tuple[str, ...], float]
+_NODE_GAUGES = {  # by the field of `_nodes.Figures`
+    "cpu": ("node_cpu_cores", "The CPU that the node uses, with its child processes."),
+    "cpu_limit": ("node_cpu_limit_cores", "The CPU limit of the node."),
+    "memory": ("node_memory_bytes", "The memory that the node uses, with its child processes."),
+    "memory_limit": ("node_memory_limit_bytes", "The memory limit of the node."),
+    "restarts": ("node_restarts", "Restarts of the node in the last 24 hours."),
+    "lag": ("node_replica_lag_bytes", "How far the replica is behind its leader."),
+}
 
 
 class Board:
@@ -37,6 +47,7 @@ class Board:
         parts = {(part.name,): float(part.state == board_state.OK) for part in board_state.latest.get().parts}
         yield _gauge("part_ok", "Whether a part of chaosboard works.", ["part"], parts)
         yield from _services()
+        yield from _node_figures()
         yield from _runs()
         yield from _experiments()
 
@@ -71,6 +82,30 @@ def _services() -> Iterator[GaugeMetricFamily]:
         ends[row.node.target.name, row.node.target.environment.name, row.node.name] = row.ends_at.timestamp()
     text = "When the certificate of a node expires."
     yield _gauge("certificate_expiry_timestamp_seconds", text, [*labels, "node"], ends)
+
+
+def _node_figures() -> Iterator[GaugeMetricFamily]:
+    """A figure without a recent sample is left out."""
+    labels, figures = ["service", "environment", "node"], _nodes.latest()
+    columns = ("target", "leads", "target__name", "target__environment__name", "name")
+    nodes = {(row[0], row[-1]): row[1:] for row in Node.objects.values_list(*columns)}
+    for field, (name, text) in _NODE_GAUGES.items():
+        values = {nodes[key][1:]: getattr(own, field) for key, own in figures.items() if key in nodes}
+        yield _gauge(name, text, labels, {node: value for node, value in values.items() if value is not None})
+    leading = {row[1:]: float(row[0]) for row in nodes.values() if row[0] is not None}
+    yield _gauge("node_leader", "Whether the node is the leader of its cluster.", labels, leading)
+    now = timezone.now()
+    recent = RoleChange.objects.filter(is_failover=True, at__gt=now - timedelta(days=1))
+    counted = recent.values_list("target__name", "target__environment__name").annotate(Count("pk"))
+    failovers = {node[:2]: 0.0 for node in leading} | {row[:2]: float(row[2]) for row in counted}
+    yield _gauge("service_failovers", "Failovers in the last 24 hours.", labels[:2], failovers)
+    called = Heartbeat.objects.exclude(called_at=None).select_related("target__environment")
+    beats = {(one.target.name, one.target.environment.name, one.name): one for one in called}
+    labels = ["service", "environment", "heartbeat"]
+    on_time = {name: float(_heartbeats.state_of(one, now) == "ok") for name, one in beats.items()}
+    yield _gauge("heartbeat_ok", "Whether the job has called in time, without a failure.", labels, on_time)
+    times = {name: one.called_at.timestamp() for name, one in beats.items()}
+    yield _gauge("heartbeat_last_call_timestamp_seconds", "When the job last called.", labels, times)
 
 
 def _state(node: Node) -> str:

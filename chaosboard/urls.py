@@ -2,6 +2,7 @@ from django.contrib.auth.decorators import login_not_required
 from django.urls import include, path, re_path
 from django.views.generic import RedirectView
 
+from apps.monitors._heartbeats import views as heartbeats
 from chaosboard import views
 from chaosboard.api import api
 from chaosboard.metrics import metrics
@@ -32,6 +33,9 @@ urlpatterns = [
         r"^(?P<old>hurt|map|histories|runs/keeping)/(?P<rest>.*)$",
         login_not_required(views.moved),
         name="moved",
+    ),
+    re_path(
+        r"^heartbeat/(?P<key>\w+)(?:/(?P<outcome>fail|[0-9]{1,3}))?/?$", heartbeats.call, name="heartbeat"
     ),
     path("metrics", metrics, name="metrics"),
     path("healthz", login_not_required(views.healthz), name="healthz"),

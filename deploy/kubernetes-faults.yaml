@@ -7,6 +7,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [services, events], verbs: [list]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get]}
+  - {apiGroups: [metrics.k8s.io], resources: [pods], verbs: [get]}
   - {apiGroups: [apps], resources: [deployments, statefulsets, replicasets], verbs: [get, list]}
 ---
 # Lets discovery find the addresses in the Secrets that pods name. It keeps no password.

@@ -270,6 +270,18 @@ class CallsInterval(TypedDict):
     gave_up_after: Annotated[float | None, "the median of their waits"]
 
 
+class NodeResources(TypedDict):
+    """One sample of a node, about each second. A value that is not known is absent."""
+
+    service: str
+    node: str
+    cpu: Annotated[NotRequired[float], "cores, on average since the sample before"]
+    memory: Annotated[NotRequired[int], "bytes"]
+    cpu_limit: NotRequired[float]
+    memory_limit: NotRequired[int]
+    restarts: Annotated[NotRequired[int], "since the sample before"]
+
+
 class _Start(TypedDict):  # a base of its own, so that it is described first
     t: Annotated[float, "when it began"]
 
@@ -290,6 +302,7 @@ class IntervalFigures(TypedDict):
     answered: Annotated[NotRequired[dict[str, int]], "good checks by server, see below"]
     passes: Annotated[NotRequired[dict[str, int]], "how many began, by journey"]
     calls: NotRequired[list[CallsInterval]]
+    resources: NotRequired[list[NodeResources]]
 
 
 class Interval(_Start, IntervalFigures):

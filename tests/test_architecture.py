@@ -54,7 +54,7 @@ APPS = {  # what each app may import of the other apps
     "histories": {"experiments", "live", "runs"},
     "schedules": {"assessments", "runs", "experiments", "targets", "monitors", "notifications", "audit"},
     "runs": {"experiments", "journeys", "targets", "live", "notifications", "audit"},
-    "monitors": {"experiments", "runs", "journeys", "targets", "live", "notifications"},
+    "monitors": {"experiments", "runs", "journeys", "targets", "live", "notifications", "reports"},
     "status": {"experiments", "monitors", "schedules", "targets"},
     "notifications": set(),
     "experiments": {"journeys", "targets"},

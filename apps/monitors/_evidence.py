@@ -10,12 +10,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 
-from apps.accounts.models import Team
 from apps.journeys.services import with_journeys
 from apps.monitors import _exits
 from apps.monitors.incidents import ServiceCheck
 from apps.monitors.models import Incident, Status
-from apps.targets._ownership import RunGuard
 from apps.targets.models import Target
 from engine import drivers
 from engine.collectors._postmortem import NodeSecrets, Postmortem, revealed
@@ -60,7 +58,11 @@ class _Watched:
 class Evidence:
     """The evidence thread calls `collect`. The other methods never wait."""
 
-    def __init__(self, obtained: Callable[[str], Iterable[str]]) -> None:
+    def __init__(
+        self, obtained: Callable[[str], Iterable[str]], permit: Callable[[EngineTarget, Node], None]
+    ) -> None:
+        """`permit` raises Refused for another team's node."""
+        self._permit = permit
         self.services: Sequence[tuple[Target, EngineTarget]] = ()
         self._loaded: object = self.services
         self._obtained = obtained
@@ -68,7 +70,6 @@ class Evidence:
         self._claims = files.Claims()
         self._failing: dict[int, bool] = {}  # by the key of a service with a watched node
         self._oom_kills: deque[int | None] = deque(maxlen=oom_kills.SAMPLES + 1)
-        self._guard: RunGuard | None = None
 
     def take(self, check: ServiceCheck) -> None:
         for node in check.nodes:
@@ -116,9 +117,6 @@ class Evidence:
         ]
         wanted = sorted(wanted, key=lambda one: not one[2].control)[:MAX_NODES]
         documents = [one.to_dict() for one in with_journeys(s for _, s in services)] if wanted else []
-        self._guard = (
-            RunGuard(wanted[0][0], wanted[0][1].name) if wanted and Team._base_manager.exists() else None
-        )
         secrets, nodes = frozenset(revealed(documents)), {}
         for row, service, node in wanted:
             # A selector takes the address from a node that has ended.
@@ -131,7 +129,7 @@ class Evidence:
             )
             watched = self._nodes.get((row.pk, node.name))
             if watched is None or watched.settings != settings:
-                check_access = partial(self._check_access, service, node)
+                check_access = partial(self._permit, service, node)
                 known = NodeSecrets(obtained=self._obtained)
                 watched = _Watched(Postmortem(service, node, self._claims, known, check_access), settings)
             watched.postmortem.secrets.known |= secrets
@@ -140,10 +138,6 @@ class Evidence:
             if nodes.get(key) is not watched:
                 watched.postmortem.close()
         self._nodes, self._loaded = nodes, services
-
-    def _check_access(self, service: EngineTarget, node: Node) -> None:
-        if self._guard:
-            self._guard.permit_reading(service, node)
 
     def _poll_due(self) -> None:
         # After an out-of-memory kill, all nodes need fresh counters, or a later SIGKILL would look like another.

@@ -24,7 +24,7 @@ class Message(NamedTuple):
     is_end: bool
 
 
-def about(incident: Incident, name: str, what: str) -> Message:
+def about(incident: Incident, name: str, what: str, news: str = "") -> Message:
     """While an experiment has an active fault there, an incident is no more than an information."""
     severity = Severity.CRITICAL if incident.status == Status.DOWN else Severity.WARNING
     title = f"{name} is {what}"
@@ -34,7 +34,7 @@ def about(incident: Incident, name: str, what: str) -> Message:
         title = f"Run {incident.run_id} {'no longer ' if incident.ended_at else ''}affects {name}"
     elif incident.doubt:
         cause = unconfirmed(incident)
-    error = " ".join(incident.answer.splitlines())
+    error = " ".join((news or incident.answer).splitlines())
     return Message(incident, severity, title, f"{error}\n{cause}", bool(incident.ended_at))
 
 

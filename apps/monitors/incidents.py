@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import cached_property
 from operator import attrgetter
 from typing import NamedTuple
@@ -12,7 +12,18 @@ from django.utils import timezone
 
 from apps import rows
 from apps.monitors import _dependents, _groups, _messages
-from apps.monitors.models import ENTRY, JOURNEYS, Bucket, Incident, IncidentEvent, State, Status, Watch
+from apps.monitors._problems import Problem
+from apps.monitors.models import (
+    ENTRY,
+    JOURNEYS,
+    Bucket,
+    Incident,
+    IncidentEvent,
+    RoleChange,
+    State,
+    Status,
+    Watch,
+)
 from apps.notifications import alerts
 from apps.notifications.services import forget_target
 from apps.runs.models import Run
@@ -25,7 +36,15 @@ THRESHOLDS = ("pk", "name", "incident_checks", "incident_nodes", "paused")
 # fields of `Watch`, and of `_Watch`
 WATCHED = ("looked_at", "status", "against", "against_since", "against_run")
 watched = attrgetter(*WATCHED)
-CHANGING = ("status", "hurt", "began_at", "seen_at", "ended_at", "doubt")  # fields of a stored `Incident`
+CHANGING = (
+    "status",
+    "hurt",
+    "began_at",
+    "seen_at",
+    "ended_at",
+    "doubt",
+    "problems",
+)  # fields of a stored `Incident`
 changing = attrgetter(*CHANGING)
 WORST = (Status.DOWN, Status.FAILING, Status.PART)  # first
 Kind = IncidentEvent.Kind
@@ -53,6 +72,8 @@ class ServiceCheck:
     is_unrelated: bool = False  # a run can affect the service, but not in this way
     changes: Sequence[Change] = ()  # the service's latest ones, up to this check
     doubt: str = ""  # what of chaosboard's own may have caused its timeouts
+    problems: Sequence[Problem] = ()
+    role_change: RoleChange | None = None  # not stored yet
 
     @property
     def states(self) -> dict[str, State]:
@@ -61,7 +82,7 @@ class ServiceCheck:
             states[ENTRY] = _state(self.entry)
         if self.journeys:
             states[JOURNEYS] = State.TIMEOUT if self.journeys_time_out else State.ERRORS
-        return states
+        return states | {problem.part: State.ERRORS for problem in self.problems}
 
     @property
     def only_timed_out(self) -> bool:
@@ -80,6 +101,11 @@ class ServiceCheck:
         return [f"{ENTRY}: {error}", *journeys] if error else journeys
 
     @property
+    def own_problems(self) -> list[Problem]:
+        """Those that no run explains."""
+        return [problem for problem in self.problems if problem.part not in self.excused]
+
+    @property
     def failing(self) -> list[NodeCheck]:
         return [
             node for node in self.nodes if node["health"] != Health.UP and node["name"] not in self.excused
@@ -87,6 +113,14 @@ class ServiceCheck:
 
     @cached_property
     def status(self) -> Status:
+        status = self._status_of_checks
+        if not (problems := self.own_problems) or status == Status.DOWN:
+            return status
+        is_stopped = status == Status.FAILING or any(problem.stops_work for problem in problems)
+        return Status.FAILING if is_stopped else Status.PART
+
+    @cached_property
+    def _status_of_checks(self) -> Status:
         # A fault does not worsen an earlier outage. An outage that strikes during the fault counts in full.
         ignored = () if self.is_unrelated else self.excused
         seen = {Health.UP if node["name"] in ignored else node["health"] for node in self.nodes}
@@ -146,6 +180,7 @@ class _Changes:
         self._messages: list[_messages.Message] = []
         self.regrouped: list[Incident] = []  # stored ones whose cause has changed
         self._redrawn: dict[int, Incident] = {}
+        self.newly_failing: list[str] = []  # the nodes that the last check has added to its incident
         self.deleted = False  # whether the page of the incident is about to go
 
     def log(self, incident: Incident, at: datetime, kind: str, text: str = "") -> None:
@@ -156,14 +191,15 @@ class _Changes:
         later = [change for change in check.changes if not known or change[0] > known[-1][0]]
         failing = check.failing if incident.hurt == (check.run is not None) else []
         further = [node["name"] for node in failing if node["name"] not in nodes]
+        self.newly_failing = further
         if later or further:
             incident.checks, incident.nodes = [*known, *later], [*nodes, *further]
             del incident.checks[MAX_CHANGES // 2 : -MAX_CHANGES // 2]
             if incident.pk:
                 self._redrawn[incident.pk] = incident
 
-    def tell(self, incident: Incident, name: str, what: str) -> None:
-        self._messages.append(_messages.about(incident, name, what))
+    def tell(self, incident: Incident, name: str, what: str, news: str = "") -> None:
+        self._messages.append(_messages.about(incident, name, what, news))
 
     def save(self) -> None:
         """Those that ended before the new ones, since a service has one open incident at most."""
@@ -206,7 +242,7 @@ def update(checks: Sequence[ServiceCheck], targets: Mapping[int, Thresholds]) ->
     changes.save()
     if mains := {one.part_of_id for one in ongoing.values() if one.part_of_id and not one.hurt}:
         _release(mains, timezone.now() - _groups.GRACE)
-    failed = (check for check in checks if check.status in (Status.DOWN, Status.FAILING))
+    failed = (check for check in checks if check._status_of_checks in (Status.DOWN, Status.FAILING))
     _dependents.count((check.target, check.at, check.only_timed_out) for check in failed)
     rows.upsert(Watch, ("target",), WATCHED, [(key, *watched(watch)) for key, watch in watches.items()])
     return {key for key, watch in watches.items() if watch.against}
@@ -261,7 +297,9 @@ def _decide(
     limits: Thresholds, watch: _Watch, incident: Incident | None, check: ServiceCheck, changes: _Changes
 ) -> Incident | None:
     """The incident after this check, if there is one."""
-    bad = len(check.failing) >= min(limits.nodes, len(check.nodes)) or bool(check.errors_of_clients)
+    bad = len(check.failing) >= min(limits.nodes, len(check.nodes)) or bool(
+        check.errors_of_clients or check.own_problems
+    )
     if (bad and incident.hurt == (check.run is not None)) if incident else not bad:
         watch.settle()
         return _continued(incident, check, limits.name, changes) if incident else None
@@ -286,12 +324,15 @@ def _decide(
             incident, since, Kind.CLOSED, "Followed by an incident with a different cause" if bad else ""
         )
         changes.tell(incident, limits.name, f"up again after {seconds(incident.lasted)}")
+    elif check.own_problems and not check.failing:  # a problem counts only after a wait
+        since = min(since, datetime.fromtimestamp(min(one.since for one in check.own_problems), UTC))
     return _opened(check, since, run, limits.name, changes) if bad else None
 
 
 def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, changes: _Changes) -> Incident:
     nodes = sorted(check.failing, key=lambda node: node["health"] != Health.DOWN)
     answers = [*(f"{node['name']}: {node['answer']}" for node in nodes), *check.errors_of_clients]
+    answers += [problem.text for problem in check.own_problems]
     incident = Incident(
         target_id=check.target,
         status=check.status,
@@ -301,6 +342,7 @@ def _opened(check: ServiceCheck, since: datetime, run: int | None, name: str, ch
         began_at=since,
         seen_at=check.at,
         doubt="" if run else check.doubt,
+        problems=_described(check.own_problems) or None,
     )
     changes.incidents.append(incident)
     changes.add_checks(incident, check)
@@ -314,11 +356,26 @@ def _continued(incident: Incident, check: ServiceCheck, name: str, changes: _Cha
     if not check.doubt or incident.lasted > _MAX_DOUBT:
         incident.doubt = ""
     worst = min(Status(incident.status), check.status, key=WORST.index)
-    if worst != incident.status:
+    news = " ".join(_further_causes(incident, check, changes))
+    if worst != incident.status or news:
         incident.status = worst
-        changes.log(incident, check.at, Kind.CHANGED, shown(worst))
-        changes.tell(incident, name, shown(worst).lower())
+        changes.log(incident, check.at, Kind.CHANGED, f"{shown(worst)}: {news}" if news else shown(worst))
+        changes.tell(incident, name, shown(worst).lower(), news)
     return incident
+
+
+def _further_causes(incident: Incident, check: ServiceCheck, changes: _Changes) -> list[str]:
+    """A service has one open incident. One about a late heartbeat must not hide that a node fails, or the reverse."""
+    known = incident.problems or {}
+    new = [problem for problem in check.own_problems if problem.part not in known]
+    if new:
+        incident.problems = known | _described(new)
+    nodes = [node for node in check.failing if known and node["name"] in changes.newly_failing]
+    return [*(problem.text for problem in new), *(f"{node['name']}: {node['answer']}" for node in nodes)]
+
+
+def _described(problems: Iterable[Problem]) -> dict[str, list[str]]:
+    return {problem.part: [problem.subject, problem.condition] for problem in problems}
 
 
 def _put_clock_back(incident: Incident, now: datetime) -> None:

@@ -12,8 +12,8 @@ from datetime import datetime, timedelta
 from django.utils import timezone
 
 from apps import axis
+from apps.monitors._spans import between, floor
 from apps.monitors.models import Bucket
-from apps.monitors.rollup import between, floor
 from apps.targets.models import Target
 
 PERIODS = {  # its length, the span of its buckets, and the seconds for each point
@@ -49,6 +49,7 @@ def quantile(histogram: Mapping[int, int], share: float) -> float | None:
 
 
 def chart(target: Target, period: str, now: datetime | None = None) -> Chart:
+    """For programs that use it. The pages draw the lines of `_charts`."""
     now = now or timezone.now()
     length, span, width = PERIODS[period]
     rows = Bucket.objects.filter(between(span, now - length, now), target=target)

@@ -36,6 +36,9 @@ class Watcher(models.Model):
 
     holder = models.CharField(max_length=300)
     until = models.DateTimeField()
+    receiving_until = models.DateTimeField(
+        null=True, help_text="up to when heartbeats are known to have arrived"
+    )
 
     def __str__(self) -> str:
         return f"{self.holder} until {self.until:%H:%M:%S}"
@@ -124,6 +127,7 @@ class Incident(models.Model):
     noticed = models.JSONField(null=True)  # see `_dependents`
     exits = models.JSONField(null=True)  # by node: `Postmortem.exit`
     logs = models.JSONField(null=True)  # by node: `Postmortem.last_lines`
+    problems = models.JSONField(null=True)  # by part: the subject and condition of each `Problem`
     # The incident that has the same cause and stands for this one. Without a constraint, so that the
     # version before can delete incidents during an upgrade.
     part_of = models.ForeignKey("self", models.SET_NULL, null=True, related_name="parts", db_constraint=False)
@@ -202,3 +206,88 @@ class Certificate(models.Model):
 
     def __str__(self) -> str:
         return f"{self.node}: {self.ends_at}"
+
+
+# The following rows have no constraint on their service or incident, so that the version before can delete these
+# during an upgrade.
+
+
+class NodeBucket(models.Model):
+    """The CPU, memory, lag and restarts of a service's nodes in a minute or an hour. See `_nodes.slots`."""
+
+    target = models.ForeignKey(Target, models.CASCADE, related_name="+", db_index=False, db_constraint=False)
+    span = models.PositiveIntegerField(choices=Bucket.Span)
+    start = models.DateTimeField()
+    nodes = models.JSONField()
+
+    objects = VisibleManager()
+
+    class Meta:  # the index is as that of `Bucket`
+        constraints = [
+            models.UniqueConstraint(fields=["span", "start", "target"], name="node_buckets_by_time")
+        ]
+
+    def __str__(self) -> str:
+        return f"{self.target_id} {self.start:%Y-%m-%d %H:%M}"
+
+
+class RoleChange(models.Model):
+    """The roles in a cluster, from one check until the next change."""
+
+    target = models.ForeignKey(Target, models.CASCADE, related_name="+", db_index=False, db_constraint=False)
+    at = models.DateTimeField(db_index=True)
+    roles = models.JSONField(help_text="by node; empty while monitoring is paused")
+    leader = models.CharField(max_length=100, blank=True, help_text="the last one, also while there is none")
+    is_failover = models.BooleanField(default=False)
+    former_leader = models.CharField(max_length=100, blank=True, help_text="of a failover, if it is known")
+    members = models.JSONField(default=list, help_text="the nodes that have replicated with a single leader")
+    run = models.BigIntegerField(null=True, help_text="the run that had a fault there")
+
+    objects = VisibleManager()
+
+    class Meta:
+        indexes = [models.Index(fields=["target", "at"], name="roles_by_service")]
+
+    def __str__(self) -> str:
+        return f"{self.target_id} {self.at:%Y-%m-%d %H:%M:%S}"
+
+
+class IncidentSeries(models.Model):
+    """The lines in the charts of an incident, copied before the buckets of its minutes are deleted."""
+
+    incident = models.OneToOneField(Incident, models.CASCADE, related_name="series", db_constraint=False)
+    series = models.JSONField()
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"Charts of incident {self.incident_id}"
+
+
+class Heartbeat(models.Model):
+    """A worker or a cron job that calls a secret URL each time that it has done its work."""
+
+    target = models.ForeignKey(Target, models.CASCADE, related_name="heartbeats", db_constraint=False)
+    name = models.CharField(max_length=60)
+    key = models.CharField(max_length=40, unique=True, help_text="the secret part of its URL")
+    schedule = models.CharField(max_length=100, help_text="a duration or a cron expression")
+    timezone = models.CharField(max_length=64, default="UTC", help_text="of a cron expression")
+    grace = models.FloatField(help_text="seconds by which a call may be late")
+
+    called_at = models.DateTimeField(null=True)
+    failure = models.CharField(max_length=60, blank=True, help_text="that the last call has reported")
+    late_at = models.DateTimeField(null=True, db_index=True, help_text="null before the first call")
+    excusable_from = models.DateTimeField(
+        null=True, help_text="an outage from then on may lose the next call"
+    )
+    burst_began_at = models.DateTimeField(null=True)
+    burst = models.PositiveIntegerField(default=0, help_text="calls since then")
+
+    objects = VisibleManager()
+
+    class Meta:
+        ordering = ["name"]
+        constraints = [models.UniqueConstraint(fields=["target", "name"], name="heartbeat_name_in_service")]
+
+    def __str__(self) -> str:
+        return f"{self.target.name}/{self.name}"

@@ -1,5 +1,6 @@
 """The monitoring process: one event loop that checks all services, one thread that stores the results, one that finds the
-nodes of services with a selector, one that reads certificates, and one that collects evidence for incidents."""
+nodes of services with a selector, one that reads certificates, one that collects evidence for incidents, and
+one that samples the resources of nodes."""
 
 import asyncio
 import logging
@@ -36,6 +37,8 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
         _Repeated("monitor-certificates", certificates.read_due) as reader,
         closing(recorder.evidence),
         _Repeated("monitor-evidence", recorder.evidence.collect) as collector,
+        closing(recorder.sampler),
+        _Repeated("monitor-resources", recorder.sampler.collect) as sampler,
     ):
         try:
             while not stop.is_set():
@@ -50,6 +53,7 @@ async def run(ready: Callable[[], None] = lambda: None) -> None:
                 if encrypted:
                     reader.begin()
                 collector.begin()
+                sampler.begin()
                 monitor.check_again(recorder.urgent)
                 ready()
                 with suppress(TimeoutError):

@@ -3,26 +3,37 @@
 import socket
 import time
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime, timedelta
+from itertools import islice
 
 from django.conf import settings
+from django.db import transaction
 from django.db.models import CharField, Q
 from django.db.models.functions import Cast
 from django.utils import timezone
 
 from apps import sites
-from apps.monitors import incidents, journeys, rollup
+from apps.accounts.models import Team
+from apps.monitors import _nodes, incidents, journeys, rollup
 from apps.monitors._attribution import Attribution
+from apps.monitors._clusters import Clusters
 from apps.monitors._doubts import Doubts
 from apps.monitors._evidence import Evidence
+from apps.monitors._heartbeats import Heartbeats
+from apps.monitors._nodes import Sampler
+from apps.monitors._problems import Problem
 from apps.monitors.incidents import Change, ServiceCheck
 from apps.monitors.models import Watcher
 from apps.targets import results, services
+from apps.targets._ownership import RunGuard
 from apps.targets.models import Target
-from engine.inspection import Check
+from engine.inspection import Check, NodeCheck
 from engine.run.monitor import Settings
 from engine.state import state_id
+from engine.target import Node as EngineNode
+from engine.target import Target as EngineTarget
 
 WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
 WRITE_INTERVAL_EACH = timedelta(
@@ -33,6 +44,7 @@ HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to 
 SERVICES_AT_ONCE = 250  # in a transaction: SQLite has one writer at a time, and runs wait for it
 WRITE_PAUSE = 0.1  # seconds between two of them, in which a waiting writer tries again
 RECENT_CHANGES = 8  # of a service, with which its incident begins
+_SAMPLES_AT_ONCE = 10_000  # of nodes, in a transaction
 MAX_WAITING = 100_000  # checks that wait for the database
 
 
@@ -57,7 +69,11 @@ class Recorder:
     def __init__(self) -> None:
         self.unsettled: set[int] = set()  # services that need more checks to decide on an incident
         self.journeys = journeys.Results()
-        self.evidence = Evidence(lambda text: self.journeys.details.secrets.copy())
+        self.evidence = Evidence(lambda text: self.journeys.details.secrets.copy(), self._permit_reading)
+        self.sampler = Sampler(self._permit_reading)
+        self._guard: RunGuard | None = None
+        self._clusters, self._heartbeats = Clusters(), Heartbeats()
+        self._beats: dict[int, list[Problem]] = {}  # the problems of heartbeats that the last check had
         self._attribution = Attribution(self.evidence.exit_of, self.evidence.pids_of)
         self._doubts = Doubts()
         self._suspects: set[int] = set()  # the dependencies of services that have just begun to fail
@@ -80,7 +96,13 @@ class Recorder:
     @property
     def urgent(self) -> set[int]:
         """The services that are checked each second. Read it between two calls of `exchange`."""
-        return self.unsettled | self._suspects | self._attribution.recovering(timezone.now())
+        now = self._heartbeats.problems
+        beats = {key for key in now.keys() | self._beats.keys() if now.get(key) != self._beats.get(key)}
+        return self.unsettled | self._suspects | beats | self._attribution.recovering(timezone.now())
+
+    def _permit_reading(self, service: EngineTarget, node: EngineNode) -> None:
+        if self._guard:
+            self._guard.permit_reading(service, node)
 
     def take(self, target: int, check: Check, planned: bool) -> None:
         self._taken.append((target, timezone.now(), check, planned))
@@ -122,6 +144,18 @@ class Recorder:
         """Stores all checks so far."""
         self._sort_in()
         self._write(sorted({check.target for check in self._waiting}))
+        self._write_samples()
+
+    def _write_samples(self) -> None:
+        waiting = self.sampler.samples
+        while samples := list(islice(waiting.copy(), _SAMPLES_AT_ONCE)):
+            with transaction.atomic():
+                _nodes.store([sample for sample in samples if sample.target in self._every])
+            for _ in samples:
+                waiting.popleft()
+            if len(samples) < _SAMPLES_AT_ONCE:
+                break
+            time.sleep(WRITE_PAUSE)
 
     def _write(self, keys: list[int]) -> None:
         for first in range(0, len(keys), SERVICES_AT_ONCE):
@@ -144,6 +178,7 @@ class Recorder:
         if self._every:
             self._attribution.refresh(timezone.now())
             self._doubts.refresh(timezone.now())
+        self._refresh_heartbeats(timezone.now())
         while self._taken:
             target, at, check, planned = self._taken.popleft()
             if target not in self._every:
@@ -151,7 +186,7 @@ class Recorder:
             nodes, failing = check["nodes"], self.journeys.failing.get(target, ())
             seen: list[object] = [*((node["health"], node["leads"]) for node in nodes), len(failing)]
             seen.append(check["entry"]["health"] if "entry" in check else None)
-            until = self._maintenance.get(target)
+            until, problems = self._maintenance.get(target), self._problems(target, nodes, at)
             taken = self._explained(
                 ServiceCheck(
                     target,
@@ -164,13 +199,25 @@ class Recorder:
                     entry=check.get("entry"),
                     journeys_time_out=self.journeys.timed_out.get(target, False),
                     changes=self._changes.get(target, ()),
+                    problems=problems,
                 )
             )
-            seen += [taken.run, taken.excused]
-            if target in self.unsettled or seen != self._seen.get(target):
+            seen += [taken.run, taken.excused, *(problem.part for problem in problems)]
+            if taken.role_change or target in self.unsettled or seen != self._seen.get(target):
                 self._changed.add(target)
             self._seen[target] = seen
             self._waiting.append(taken)
+
+    def _refresh_heartbeats(self, now: datetime) -> None:
+        """A job need not call while a run affects its service, or during maintenance."""
+        excused = self._attribution.reached | {key for key, until in self._maintenance.items() if now < until}
+        self._heartbeats.refresh(now, excused, holds=self._holds_until is not None)
+
+    def _problems(self, key: int, nodes: Sequence[NodeCheck], at: datetime) -> list[Problem]:
+        self._beats.pop(key, None)
+        if beats := self._heartbeats.problems.get(key):
+            self._beats[key] = beats
+        return [*self._clusters.problems(key, nodes, at.timestamp()), *(beats or ())]
 
     def _explained(self, check: ServiceCheck) -> ServiceCheck:
         key = check.target
@@ -180,7 +227,9 @@ class Recorder:
             check = replace(check, changes=self._changes[key])
         if doubt := self._doubts.of(check):
             check = replace(check, doubt=doubt)
-        return self._attribution.attributed(check, self._services[key][0], self.journeys.failed_at.get(key))
+        self.sampler.take(check)
+        check = self._attribution.attributed(check, self._services[key][0], self.journeys.failed_at.get(key))
+        return replace(check, role_change=change) if (change := self._clusters.change(check)) else check
 
     def _watched(self, holds: bool, others: list[str]) -> dict[int, Settings]:
         """Each site checks what only it reaches. The one that `holds` checks the rest, also for sites that are off."""
@@ -202,6 +251,11 @@ class Recorder:
         self._saved = saved
         self._services = {target.pk: (target.to_engine(), target.look_every) for target in targets}
         self._changes = {key: changes for key, changes in self._changes.items() if key in self._services}
+        self._guard = (
+            RunGuard(targets[0], targets[0].name) if targets and Team._base_manager.exists() else None
+        )
+        self._clusters.watch(targets)
+        self.sampler.watch([(key, service, every) for key, (service, every) in self._services.items()])
         self.evidence.services = [(target, self._services[target.pk][0]) for target in targets]
         return self._services
 

@@ -1,22 +1,25 @@
 """Rolling checks up into buckets of minutes and hours, and deleting old ones."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from operator import attrgetter
 
 from django.db import transaction
-from django.db.models import Count, Q
+from django.db.models import Count, Exists, OuterRef
 
 from apps import rows
-from apps.monitors import _attribution, incidents
+from apps.monitors import _attribution, _charts, incidents
+from apps.monitors._spans import RETENTION as RETENTION
+from apps.monitors._spans import between as between
+from apps.monitors._spans import floor as floor
 from apps.monitors.incidents import ServiceCheck
-from apps.monitors.models import Bucket, Incident
+from apps.monitors.models import Bucket, Incident, NodeBucket, RoleChange
 from apps.runs.models import Retention
 from apps.targets import results, services
 from apps.targets.models import Target
 
-RETENTION = {Bucket.Span.MINUTE: timedelta(days=2), Bucket.Span.HOUR: timedelta(days=400)}
 MAX_INCIDENTS = 500  # per service
 LOG_DAYS = 30  # for which an incident keeps its log lines, unless runs are kept for less
 DISTURBED_PHASES = ("fault", "recovery")  # of a run
@@ -52,6 +55,8 @@ def store(checks: Iterable[ServiceCheck]) -> set[int]:
     known = incidents.thresholds({check.target for check in checks})
     checks = [check for check in checks if check.target in known]
     results.store((check.target, check.at, check.answers) for check in checks)
+    RoleChange.objects.bulk_create(copy(check.role_change) for check in checks if check.role_change)
+    _store_problems({check.target: check for check in checks})
     counted = [check for check in checks if check.planned and not check.maintenance]
     for span in Bucket.Span:
         by_start: dict[datetime, list[ServiceCheck]] = {}
@@ -60,6 +65,15 @@ def store(checks: Iterable[ServiceCheck]) -> set[int]:
         for start, of_bucket in by_start.items():
             _fill_buckets(of_bucket, span, start)
     return incidents.update(checks, known)
+
+
+def _store_problems(latest: Mapping[int, ServiceCheck]) -> None:
+    """Leaves `updated_at` as it is, by which the monitor knows of a changed service."""
+    stored = dict(Target.objects.exclude(problem="").order_by().values_list("pk", "problem"))
+    texts = {key: " ".join(one.text for one in check.problems)[:300] for key, check in latest.items()}
+    rows.update(
+        Target, ("problem",), [(text, key) for key, text in texts.items() if text != stored.get(key, "")]
+    )
 
 
 @dataclass(slots=True)
@@ -106,8 +120,13 @@ def _fill_buckets(checks: Sequence[ServiceCheck], span: int, start: datetime) ->
 def _delete_old(fresh: Mapping[int, datetime]) -> None:
     """Of services that begin a new hour at the given time."""
     now = max(fresh.values())
+    _charts.keep_for_incidents(now - RETENTION[Bucket.Span.MINUTE])
     for span, age in RETENTION.items():  # of all services at once, which frees whole pages
-        Bucket.objects.filter(span=span, start__lt=now - age).delete()
+        for model in (Bucket, NodeBucket):
+            model.objects.filter(span=span, start__lt=now - age).delete()
+    newer = RoleChange.objects.filter(target=OuterRef("target"), at__gt=OuterRef("at"))
+    oldest = now - RETENTION[Bucket.Span.HOUR]  # the last change before it has the roles at that time
+    RoleChange.objects.filter(Exists(newer.filter(at__lt=oldest)), at__lt=oldest).delete()
     days = min(Retention.objects.values_list("keep_days", flat=True).first() or LOG_DAYS, LOG_DAYS)
     Incident.objects.filter(logs__isnull=False, ended_at__lt=now - timedelta(days=days)).update(logs=None)
     counted = (
@@ -117,14 +136,3 @@ def _delete_old(fresh: Mapping[int, datetime]) -> None:
         real_first = Incident.objects.filter(target=pk).exclude(ended_at=None).order_by("hurt", "-began_at")
         old = real_first.values_list("pk", flat=True)[MAX_INCIDENTS:]
         Incident.objects.filter(pk__in=list(old)).delete()
-
-
-def between(span: int, after: datetime, until: datetime) -> Q:
-    """The buckets that begin after one moment, up to another. Each start is named, so that the index finds a service."""
-    first, step = floor(after, span), timedelta(seconds=span)
-    return Q(span=span, start__in=[first + step * n for n in range(1, (until - first) // step + 1)])
-
-
-def floor(moment: datetime, span: int) -> datetime:
-    """The start of the `span` seconds that contain `moment`, counted in UTC."""
-    return datetime.fromtimestamp(moment.timestamp() // span * span, moment.tzinfo)

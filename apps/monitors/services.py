@@ -5,7 +5,7 @@ from datetime import timedelta
 from django.db import transaction
 from django.utils import timezone
 
-from apps.monitors import incidents
+from apps.monitors import _clusters, incidents
 from apps.targets.models import Target
 from engine import units
 from engine.errors import BadInput, Problem
@@ -20,6 +20,8 @@ def set_paused(target: Target, paused: bool) -> None:
     target.save(update_fields=["paused", "updated_at"])
     if paused:
         target.nodes.update(up=None, failing=False, leads=None, seen_at=None, answer="")
+        Target.objects.filter(pk=target.pk).update(problem="")
+        _clusters.forget(target)
         incidents.end(target)
 
 

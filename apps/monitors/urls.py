@@ -1,6 +1,8 @@
 from django.urls import path
 
 from apps.monitors import views
+from apps.monitors._charts import views as charts
+from apps.monitors._heartbeats import views as heartbeats
 
 app_name = "monitors"
 urlpatterns = [
@@ -9,4 +11,9 @@ urlpatterns = [
     path("incidents/<int:pk>/", views.incident, name="incident"),
     path("incidents/<int:pk>/answer/", views.answer, name="answer"),
     path("<int:pk>/monitoring/", views.change, name="change"),
+    path("incidents/<int:pk>/charts/", charts.of_incident, name="incident_charts"),
+    path("<int:pk>/heartbeats/add/", heartbeats.add, name="add_heartbeat"),
+    path("heartbeats/<int:pk>/edit/", heartbeats.edit, name="edit_heartbeat"),
+    path("heartbeats/<int:pk>/url/", heartbeats.replace, name="replace_heartbeat"),
+    path("heartbeats/<int:pk>/delete/", heartbeats.delete, name="delete_heartbeat"),
 ]

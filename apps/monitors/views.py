@@ -5,7 +5,8 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
-from apps.monitors import _story, incidents, latency, services
+from apps.monitors import _story, incidents, services
+from apps.monitors._charts import views as chart_views
 from apps.monitors.models import Incident
 from apps.targets.models import Target
 from engine.errors import BadInput
@@ -69,8 +70,5 @@ def answer(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def response_times(request: HttpRequest, pk: int) -> HttpResponse:
-    """The chart of a service's page, which loads it when it is scrolled into view."""
-    target, asked = get_object_or_404(Target, pk=pk), request.GET.get("period", "")
-    chart = latency.chart(target, asked if asked in latency.PERIODS else "day")
-    context = {"target": target, "chart": chart, "periods": latency.NAMES}
-    return render(request, "monitors/_latency.html", context)
+    """All charts of a service's page."""
+    return chart_views.of_service(request, get_object_or_404(Target, pk=pk))

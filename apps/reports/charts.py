@@ -13,7 +13,7 @@ from apps.reports.traces import POINTS as POINTS
 from apps.reports.traces import SERVICE_KINDS as SERVICE_KINDS
 from apps.reports.traces import Point as Point
 from apps.reports.traces import Trace as Trace
-from apps.reports.traces import availability, calls, colored, latency, operations, step_path
+from apps.reports.traces import _resources, availability, calls, colored, latency, operations, step_path
 from apps.reports.traces import thinned as thinned
 from engine.assessment import kinds
 from engine.events import Interval
@@ -93,7 +93,7 @@ def charts(
     tones: Mapping[str, str] | None = None,
     users: Collection[str] = (),
 ) -> list[Chart]:
-    """Availability, latency, operations and outgoing calls on one axis of time; none where nothing was measured.
+    """Availability, latency, operations, outgoing calls, CPU and memory on one axis of time; none where nothing was measured.
 
     `back` is when the service was steady again. Where several services were watched, `services` has the name of each
     by its probe, and the others are left out. `gaps` are times without checks, `marks` those lost or duplicated.
@@ -115,10 +115,12 @@ def charts(
         if any("passes" in interval for interval in intervals)
         else (kinds.CALLS, "Calls a second", "/s", calls(intervals, "calls"), None),
         (kinds.WAIT, "Caller's longest wait", "s", calls(intervals, "wait"), None),
+        ("cpu", "CPU, as a share of one core", "%", _resources(intervals, "cpu", 100), None),
+        ("memory", "Memory", "MiB", _resources(intervals, "memory", 2**-20), None),
     ):
         values = [v for trace in traces for _, v in trace.points if v is not None]
         if values and only in ("", key):
-            highest = top or nice(max(values))
+            highest = top or nice(max(values) or 1.0)
             lines = colored(traces, tones or {})
             svg = _draw(name, unit, lines, highest, bands, empty, x, back, first=not drawn)
             drawn.append(Chart(name, unit, lines, highest, svg, key))

@@ -2,12 +2,14 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import cycle
 from typing import Any, Literal
 
 from engine.events import Interval
 
 SERVICE_KINDS = ("teal", "blue", "amber", "muted", "red")  # of the traces of watched services
+_IDENTITIES = ("blue", "teal", "slate", "brown", "rose", "olive", "cyan")  # of nodes, as in resources.js
 POINTS = 400  # a trace; of each group of intervals its worst is drawn
 
 Point = tuple[float, float | None]
@@ -126,6 +128,27 @@ def operations(intervals: Sequence[Interval]) -> list[Trace]:
 
     named = (("ok", "ok", "teal", min), ("fail", "failed", "red", max), ("info", "unknown", "muted", max))
     return [Trace(name, kind, thinned(intervals, of(key), worst)) for key, name, kind, worst in named]
+
+
+def _resources(intervals: Sequence[Interval], figure: Literal["cpu", "memory"], factor: float) -> list[Trace]:
+    """A line for each node that has samples, and a dashed one for its limit. A sample holds until the next."""
+    samples: dict[tuple[str, str], dict[float, Mapping[str, Any]]] = {}
+    for interval in intervals:
+        for sample in interval.get("resources") or ():
+            samples.setdefault((sample["service"], sample["node"]), {})[interval["t"]] = sample
+    is_one_service = len({service for service, _ in samples}) == 1
+    traces = []
+    for ((service, node), own), kind in zip(samples.items(), cycle(_IDENTITIES), strict=False):
+        name = node if is_one_service or node.startswith(service) else f"{service} {node}"
+        taken = [interval for interval in intervals if interval["t"] in own]
+        for key, label in ((figure, name), (f"{figure}_limit", f"Limit of {name}")):
+            if values := {at: sample[key] * factor for at, sample in own.items() if key in sample}:
+                traces.append(Trace(label, kind, thinned(taken, partial(_value_at, values), max)))
+    return traces
+
+
+def _value_at(values: Mapping[float, float], interval: Interval) -> float | None:
+    return values.get(interval["t"])
 
 
 def calls(intervals: Sequence[Interval], key: Literal["per_pass", "calls", "wait"]) -> list[Trace]:

@@ -221,6 +221,8 @@ class Veil:
         shown = {**data, "probes": self._by_probe(data["probes"])}
         if "calls" in data:
             shown["calls"] = [own | {"to": self.names.get(own["to"], own["to"])} for own in data["calls"]]
+        if "resources" in data:
+            shown["resources"] = [own for own in data["resources"] if own["service"] not in self.names]
         if "passes" in data:
             shown["passes"] = self._by_probe(data["passes"])
         if "errors" in data:

@@ -248,6 +248,12 @@ class TargetForm(forms.Form):
         initial=14,
         help_text="Warns this many days before a TLS certificate expires.",
     )
+    max_lag = forms.CharField(
+        required=False,
+        label="Max replica lag",
+        help_text="An incident opens if a replica stays behind its leader for longer.",
+        widget=forms.TextInput(attrs={"placeholder": "30s", "autocomplete": "off"}),
+    )
     max_downtime = forms.CharField(
         required=False,
         label="Max downtime",
@@ -387,6 +393,7 @@ class TargetForm(forms.Form):
             "incident_checks": self.cleaned_data["incident_checks"],
             "incident_nodes": self.cleaned_data["incident_nodes"],
             "certificate_days": self.cleaned_data["certificate_days"],
+            "max_lag": self.cleaned_data["max_lag"],
             **{
                 key: self.cleaned_data[key] for key in ("max_downtime", "max_lost_writes") if key in self.data
             },
@@ -470,6 +477,7 @@ def _initial(instance: Target | None) -> dict[str, object]:
         "incident_checks": instance.incident_checks,
         "incident_nodes": instance.incident_nodes,
         "certificate_days": instance.certificate_days,
+        "max_lag": units.show(instance.max_lag, "duration"),
         "max_downtime": instance.max_downtime and units.show(instance.max_downtime, "duration"),
         "max_lost_writes": instance.max_lost_writes,
         "dashboard": instance.dashboard,

@@ -127,6 +127,18 @@ class Target(models.Model):
         db_default=14,
         help_text="days before a certificate expires, from which on it is a warning",
     )
+    max_lag = models.FloatField(
+        default=30.0,
+        db_default=30.0,
+        help_text="seconds for which a replica may be behind without an incident",
+    )
+    problem = models.CharField(
+        max_length=300,
+        default="",
+        db_default="",
+        editable=False,
+        help_text="of its replication or of a heartbeat, at the last check",
+    )
     max_downtime = models.FloatField(
         null=True, blank=True, help_text="seconds: an objective of its application"
     )
@@ -219,7 +231,7 @@ class Target(models.Model):
         nodes = list(self.nodes.all())
         if not nodes or any(node.up is None for node in nodes):
             return "unknown"
-        if all(node.up for node in nodes) and not self.entry_error:
+        if all(node.up for node in nodes) and not self.entry_error and not self.problem:
             return "ok"
         return "warn" if any(node.up or node.failing for node in nodes) else "bad"
 

@@ -23,6 +23,7 @@ BOARD_KEYS = {
     "incident_checks",
     "incident_nodes",
     "certificate_days",
+    "max_lag",
     "max_downtime",
     "max_lost_writes",
     "dashboard",
@@ -30,6 +31,7 @@ BOARD_KEYS = {
 }
 MAX_THRESHOLD = 100  # checks, nodes and days
 CHECK_INTERVALS = (1.0, 3600.0)  # seconds: the shortest and the longest
+_LAGS = (1.0, 30 * 86400.0)  # likewise
 
 
 class OwnFields(TypedDict, total=False):
@@ -42,6 +44,7 @@ class OwnFields(TypedDict, total=False):
     incident_checks: int | None
     incident_nodes: int | None
     certificate_days: int | None
+    max_lag: float | None
     objectives: dict[str, float | None]  # those that were given, by their keys
     dashboard: str | None
     team: Team | None  # absent: as it is
@@ -89,6 +92,7 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         own["incident_checks"] = _threshold("incident_checks", data)
         own["incident_nodes"] = _threshold("incident_nodes", data)
         own["certificate_days"] = _threshold("certificate_days", data)
+        own["max_lag"] = _max_lag(data.get("max_lag"))
         own["objectives"] = objectives.read(data)
         if data.get("team") is not None:
             own["team"] = teams.named(str(data["team"]))
@@ -136,13 +140,25 @@ def _check_interval(value: object) -> float | None:
     """Seconds between two checks, given as `5s` or a number; None if not given. Raises BadInput."""
     if value in (None, ""):
         return None
-    try:
-        pace = float(value) if isinstance(value, int | float) else float(units.parse(value, "duration"))
-    except ValueError:
-        pace = -1.0
-    if not CHECK_INTERVALS[0] <= pace <= CHECK_INTERVALS[1]:
+    if not CHECK_INTERVALS[0] <= (pace := _seconds(value)) <= CHECK_INTERVALS[1]:
         raise BadInput([Problem("look_every", f"{value!r} is not between 1s and 1h. Example: 5s")])
     return pace
+
+
+def _max_lag(value: object) -> float | None:
+    if value in (None, ""):
+        return None
+    if not _LAGS[0] <= (seconds := _seconds(value)) <= _LAGS[1]:
+        raise BadInput([Problem("max_lag", "Enter a duration from 1s to 30d, for example 30s.")])
+    return seconds
+
+
+def _seconds(value: object) -> float:
+    """Negative for what is neither a number nor a duration."""
+    try:
+        return float(value) if isinstance(value, int | float) else float(units.parse(value, "duration"))
+    except ValueError:
+        return -1.0
 
 
 def _threshold(key: str, data: Mapping[Any, Any]) -> int | None:

@@ -38,6 +38,7 @@ def store(
     target.incident_checks = own["incident_checks"] or target.incident_checks
     target.incident_nodes = own["incident_nodes"] or target.incident_nodes
     target.certificate_days = own["certificate_days"] or target.certificate_days
+    target.max_lag = own.get("max_lag") or target.max_lag
     for key, limit in own.get("objectives", {}).items():
         setattr(target, key, limit)
     if own["dashboard"] is not None:

@@ -1,10 +1,13 @@
-"""The cost of monitoring, and what it notices: `python -m bench.monitors [--services 2000] [--minutes 10]`.
+"""The cost of monitoring, and what it notices: `python -m bench.monitors [--services 2000] [--resources 200] [--minutes 10]`.
 
 Each of the services answers HTTP and is checked every 5 s by the monitoring process on one core. Beside it, the peer
 prometheus-blackbox-exporter is asked for the same addresses as often. After three tenths of the time, half of the services
 end; after six tenths, the process that checks is killed, which its parent replaces. Processor time and bytes written are
 those after the first four rounds of checks, without the start of either process. That database is new, so
 `_monitor_disk` then measures the writes to one that has a history.
+
+Last, the monitor runs beside that of the last release for three tenths of the time. Here, `--resources` of the services
+have a process whose CPU and memory are sampled. This version may use at most 1.5 times as much processor time.
 """
 
 import argparse
@@ -23,6 +26,7 @@ from typing import Any
 
 import psutil
 
+from bench.overhead import _monitor_release
 from bench.overhead._web_targets import PORT, address
 from engine.host import ports
 
@@ -210,6 +214,7 @@ def measure(count: int, seconds: float, folder: Path) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.monitors", description=__doc__)
     parser.add_argument("--services", type=int, default=2000)
+    parser.add_argument("--resources", type=int, help="default: a tenth of the services")
     parser.add_argument("--minutes", type=float, default=10)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="chaosboard-monitors-") as folder:
@@ -217,7 +222,11 @@ def main() -> int:
     subprocess.run(
         [sys.executable, "-m", "bench.overhead._monitor_disk", str(arguments.services)], check=True
     )
-    return status
+    with tempfile.TemporaryDirectory(prefix="chaosboard-monitors-") as folder, ExitStack() as running:
+        running.callback(Targets(arguments.services).process.kill)
+        sampled = arguments.services // 10 if arguments.resources is None else arguments.resources
+        is_cheap = _monitor_release.compare(arguments.services, sampled, arguments.minutes * 18, Path(folder))
+    return status or int(not is_cheap)
 
 
 if __name__ == "__main__":

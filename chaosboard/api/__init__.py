@@ -8,7 +8,9 @@ from ninja import NinjaAPI
 from ninja.openapi.schema import OpenAPISchema
 
 from chaosboard.api import (
+    _heartbeats,
     _incidents,
+    _node_metrics,
     _notifications,
     _overview,
     active_faults,
@@ -54,6 +56,8 @@ api = Api(
 api.add_router("/overview", _overview.router, tags=["overview"])
 api.add_router("/services", services.router, tags=["services"])
 api.add_router("/services", journeys.router, tags=["journeys"])
+api.add_router("/services", _node_metrics.router, tags=["services"])
+api.add_router("/services", _heartbeats.router, tags=["heartbeats"])
 api.add_router("/discovery", discovery.router, tags=["services"])
 api.add_router("/incidents", _incidents.router, tags=["incidents"])
 api.add_router("/experiments", experiments.router, tags=["experiments"])

@@ -77,6 +77,10 @@ SERVICE = request_schema(
             "type": "integer",
             "description": "warn this many days before a TLS certificate expires",
         },
+        "max_lag": {
+            **TEXT,
+            "description": "how long a replica may stay behind without an incident, as in 30s",
+        },
         "max_downtime": {
             "type": ["string", "number", "null"],
             "description": "objective of its application: how long it may be down, as in 30s; null removes it",
@@ -133,6 +137,7 @@ class Service(Schema):
     incident_checks: int
     incident_nodes: int
     certificate_days: int
+    max_lag: float
     max_downtime: float | None = None
     max_lost_writes: int | None = None
     dashboard: str
@@ -291,6 +296,7 @@ def _without_journeys(target: Target) -> Json:
         "incident_checks": target.incident_checks,
         "incident_nodes": target.incident_nodes,
         "certificate_days": target.certificate_days,
+        "max_lag": target.max_lag,
         "max_downtime": target.max_downtime,
         "max_lost_writes": target.max_lost_writes,
         "dashboard": target.dashboard,

@@ -10,6 +10,7 @@ from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.host._exits import exit_status
 from engine.host._footprints import Footprint
 from engine.host._processes import host_snapshot
+from engine.host._resources import Source
 from engine.json_object import Json
 from engine.parameters import Privilege, build
 from engine.registry import Registry
@@ -190,6 +191,10 @@ class Driver:
 
         Raises EngineError where it can't be asked now.
         """
+        return None
+
+    def _resource_source(self, node: Node) -> Source | None:
+        """The source of the node's CPU time and memory; None if it has none now. Raises EngineError."""
         return None
 
     def why_not_running(self, node: Node) -> str:

@@ -19,6 +19,7 @@ from engine.drivers._docker import (
     networks,
     policy,
     refusals,
+    resources,
     swarm,
 )
 from engine.drivers._docker import engine as containers
@@ -29,7 +30,7 @@ from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import not_running, why_not_working
 from engine.drivers._rejoining import start_settings
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import cgroups, container_flags, group_limits, hierarchies
+from engine.host import _resources, cgroups, container_flags, group_limits, hierarchies
 from engine.host._footprints import Footprint
 from engine.host.processes import SIGNALS, Identity, identity, tree
 from engine.parameters import param
@@ -151,7 +152,7 @@ class Docker(Driver):
 
     def groups(self, captured: Captured) -> list[str]:
         with _there(captured) as (_, attrs):
-            groups = (hierarchies.place(attrs["State"]["Pid"], name) for name in cgroups.CONTROLLERS)
+            groups = (hierarchies.place(attrs["State"]["Pid"], name) for name in cgroups.OF_CONTAINERS)
             return sorted({str(group) for group in groups if group})
 
     def _volumes(self) -> dict[str, str]:
@@ -164,6 +165,19 @@ class Docker(Driver):
     def life(self, node: Node, before: str) -> Life | None:
         with self._found() as (api, attrs):
             return lives.life(api, attrs, before)
+
+    def _resource_source(self, node: Node) -> _resources.Source | None:
+        with self._found() as (_, attrs):
+            if not containers.is_up(attrs):
+                return None
+            if containers.is_here(attrs["Id"], pid := attrs["State"]["Pid"]):
+                return _resources.of_group([pid], attrs["Id"], attrs["RestartCount"])
+
+        def read() -> _resources.Counters | None:
+            with self._found() as (api, attrs):
+                return resources.counters(api, attrs)
+
+        return _resources.Source(read, resources.PAUSE)
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
         with self._found() as (api, attrs):

@@ -26,6 +26,7 @@ from engine.drivers._kubernetes import (
     network,
     nodes,
     pods,
+    resources,
     rights,
     rollout,
     services,
@@ -41,6 +42,7 @@ from engine.drivers.agent import Agent
 from engine.drivers.ephemeral import Ephemeral
 from engine.drivers.pod import pids_in
 from engine.errors import EngineError, Refused, Unreachable
+from engine.host import _resources
 from engine.host._footprints import Footprint
 from engine.json_object import Json
 from engine.parameters import param
@@ -185,6 +187,14 @@ class Kubernetes(Driver):
 
     def life(self, node: Node, before: str) -> Life | None:
         return pods.life(self._find(self._api(quick=True), node), before)
+
+    def _resource_source(self, node: Node) -> _resources.Source | None:
+        def read() -> _resources.Counters:
+            api = self._api(quick=True)
+            pod = self._find(api, node)
+            return resources.counters(api, pod, self._container(pod, node))
+
+        return _resources.Source(read, resources.PAUSE)
 
     def local_pids(self, node: Node) -> list[int]:
         """The processes of the application's container; empty unless the pod runs on this host."""

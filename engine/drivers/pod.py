@@ -67,7 +67,7 @@ class Pod(Driver):
 
     def groups(self, captured: Captured) -> list[str]:
         (main, *_) = self.family(captured)
-        groups = (hierarchies.place(main["pid"], name) for name in cgroups.CONTROLLERS)
+        groups = (hierarchies.place(main["pid"], name) for name in cgroups.OF_CONTAINERS)
         if not (seen := sorted({str(group) for group in groups if group})):
             raise Refused(
                 f"The control groups of pod {self.pod} can't be seen.",

@@ -35,6 +35,7 @@ from engine.drivers._rejoining import start_settings
 from engine.drivers._started_output import keep_masked_end
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import (
+    _resources,
     cgroups,
     holding,
     managers,
@@ -49,6 +50,7 @@ from engine.host import (
 from engine.host._processes import host_snapshot, supervisord
 from engine.host.command_lines import _Hidden
 from engine.host.commands import INHERITED as INHERITED
+from engine.host.managers import pm2
 from engine.host.processes import SIGNALS, Identity, describe, identity, short, status
 from engine.host.wrapping import MAX_GRACE
 from engine.target import Node
@@ -133,6 +135,11 @@ class Process(FoundProcess):
             return Life("")
         age = (processes.ticks() - process["started"]) / processes.TICKS_PER_SECOND
         return Life(f"{process['pid']} {process['started']}", age=age, pid=process["pid"])
+
+    def _resource_source(self, node: Node) -> _resources.Source | None:
+        pid = self.find(node)
+        app = pm2.find(pid, self.port)
+        return _resources.of_processes([process["pid"] for process in app.family(pid)] if app else [pid])
 
     def starts(self) -> bool:
         return bool(self.command)

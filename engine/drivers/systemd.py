@@ -21,7 +21,7 @@ from engine.drivers._logs.stream import LogStream
 from engine.drivers._processes import not_running, wait_until, why_not_node, why_not_working
 from engine.drivers._rejoining import start_settings
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import _footprints, group_limits, networks, processes
+from engine.host import _footprints, _resources, group_limits, networks, processes
 from engine.host.processes import Identity, identity, status
 from engine.parameters import param
 from engine.target import Node
@@ -91,6 +91,10 @@ class Systemd(Driver):
         if unit["ActiveState"] in systemctl.UP:
             return Life(unit["MainPID"], pid=int(unit["MainPID"] or 0))
         return Life("", systemctl.ending(unit), exits=systemctl.last_exit(unit))
+
+    def _resource_source(self, node: Node) -> _resources.Source | None:
+        unit = self._show()
+        return _resources.of_group(pids, unit["Id"]) if (pids := self._pids(unit)) else None
 
     def follow_logs(self, node: Node, stream: LogStream) -> None:
         unit = self._show()

@@ -27,6 +27,7 @@ from engine.host.hierarchies import PREFIX
 from engine.target.capabilities import Captured
 
 CONTROLLERS = ("cpu", "memory")
+OF_CONTAINERS = (*CONTROLLERS, "cpuacct")  # in v1, another group may count the CPU time
 PERIOD = 100_000  # microseconds over which computing time is counted
 MIN_QUOTA = 1_000  # microseconds; the kernel takes no less
 MIN_MEMORY = 2**20

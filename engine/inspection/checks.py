@@ -71,6 +71,11 @@ class NodeCheck(TypedDict):
     leads: bool | None  # None where no node tells who leads
     took: float | None  # seconds until a good answer; None without one
     timed_out: NotRequired[bool]
+    # Only the monitor adds the following, and only in a cluster.
+    role: NotRequired[str]  # as in the timeline of a report; "" if the node is up and does not tell
+    source: NotRequired[str]  # the node that it follows; "" if that is none of the service's nodes
+    lag: NotRequired[int]  # bytes behind its leader
+    delay: NotRequired[float]  # seconds for which it has lacked a write of its leader
 
 
 class Check(TypedDict):

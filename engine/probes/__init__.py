@@ -137,6 +137,7 @@ class Probe(ABC):
     leads: ClassVar[bool] = False  # sessions also are `Leads`
     # A leader that is cut off from the majority can't acknowledge writes, so its stale claim does no harm.
     needs_quorum: ClassVar[bool] = False
+    _has_lasting_leader: ClassVar[bool] = True  # False if only a topic or queue of a run has one
     # As the facts of a kind with these names, for a plug-in that has no kind.
     programs: ClassVar[tuple[str, ...]] = ()
     ports: ClassVar[tuple[int, ...]] = ()

@@ -66,6 +66,7 @@ class Kafka(Probe):
     )
     nodes: str = nodes_param()
     leads: ClassVar[bool] = True
+    _has_lasting_leader: ClassVar[bool] = False
     needs_quorum: ClassVar[bool] = True
     libraries: ClassVar[tuple[str, ...]] = ("aiokafka",)
 

@@ -35,7 +35,8 @@ SELECT pg_is_in_recovery(), sender_host, sender_port,
     pg_wal_lsn_diff(
         CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, '0/0'
     )::bigint,
-    {READ_ONLY}
+    {READ_ONLY},
+    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status IS NULL)
 FROM (SELECT) AS me LEFT JOIN pg_stat_wal_receiver ON status = 'streaming'
 """
 
@@ -105,11 +106,12 @@ class _Session(Session, Leads):
             row = await self.client.ask(VIEW)
         except ServerError as error:
             raise Lost(str(error)) from None
-        standby, host, port, position, read_only = row or (True, None, None, None, True)
+        standby, host, port, position, read_only, is_hidden = row or (True, None, None, None, True, False)
         if not standby:
             return View(self.me, None if read_only else self.me, position=position)
         if not host or host.startswith("/"):  # a socket in the filesystem has no address
-            return View(self.me, None, position=position)
+            # A user without pg_read_all_stats sees only that a receiver runs.
+            return View(self.me, None, position=position, follows=bool(host or is_hidden))
         leader = identity(f"[{host}]:{port}" if ":" in host else f"{host}:{port}")
         return View(self.me, leader, position=position, follows=True)  # in containers, by an unknown name
 

@@ -55,6 +55,7 @@ class Rabbitmq(Probe):
         ),
     )
     leads: ClassVar[bool] = True
+    _has_lasting_leader: ClassVar[bool] = False
     needs_quorum: ClassVar[bool] = True
     libraries: ClassVar[tuple[str, ...]] = ("aiormq",)
 

@@ -9,10 +9,12 @@ from pathlib import Path
 
 import numpy as np
 
+from engine import collectors
 from engine.clock import now_ns
-from engine.events import IntervalFigures
+from engine.events import IntervalFigures, NodeResources
 from engine.experiment import Experiment
 from engine.history import arrow_writer
+from engine.json_object import Json
 from engine.judge import consistency
 from engine.judge.expectations import out_of_bound
 from engine.judge.load_share import balancers
@@ -76,6 +78,8 @@ class LiveMetrics:
         self._op_file = Tail(directory / "ops.bin")
         self._op_error_file = LineTail(directory / "ops-strings.jsonl")
         self._lag_file = LineTail(directory / "lags.jsonl")
+        self._resource_file = LineTail(directory / collectors.file_name("resources"))
+        self._resources: list[Json] = []  # entries of the collector that are in no interval yet
         self._samples: Samples = self._sample_file.read()[:0]
         self._sample_errors = [""]  # error texts by number
         self._ops: Samples = self._samples  # operations that are in no interval yet
@@ -113,6 +117,7 @@ class LiveMetrics:
         self._sample_errors += self._sample_error_file.read()
         self._op_errors += self._op_error_file.read()
         self._lags += self._lag_file.read()
+        self._resources += self._resource_file.read()
         oldest = min(now_ns() - self._keep, self._next or now_ns())
         if len(self._samples) and self._samples["scheduled"][0] < oldest:
             self._samples = self._samples[self._samples["scheduled"] >= oldest]
@@ -169,6 +174,8 @@ class LiveMetrics:
                 figures["errors_by_service"] = self._errors_by_service(sample_errors[0], _bad(ops), passes)
         if lag := self._take_lags(end):
             figures["lag"] = lag
+        if resources := self._take_resources(end):
+            figures["resources"] = resources
         if answered := interval.answered(self._of_balancers(of_target), self._sample_errors):
             figures["answered"] = answered
         return figures
@@ -208,6 +215,19 @@ class LiveMetrics:
         lags = interval.lags(self._lags, end)
         self._lags = [line for line in self._lags if line["time"] >= end]
         return lags
+
+    def _take_resources(self, end: int) -> list[NodeResources]:
+        """The latest sample of each node before `end`, with the restarts of those that it replaces."""
+        latest: dict[tuple[str, str], NodeResources] = {}
+        for entry in self._resources:
+            if entry["time"] < end:
+                key = entry["service"], entry["node"]
+                sample: NodeResources = {"service": key[0], "node": key[1]} | entry["data"]
+                if restarts := key in latest and latest[key].get("restarts"):
+                    sample["restarts"] = sample.get("restarts", 0) + restarts
+                latest[key] = sample
+        self._resources = [entry for entry in self._resources if entry["time"] >= end]
+        return list(latest.values())
 
     def settled_until(self) -> int:
         """The time (monotonic ns) until which all checks are answered and read; a busy machine may be late with that."""

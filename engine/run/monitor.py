@@ -17,6 +17,7 @@ from engine.inspection.checks import TIMEOUT as TIMEOUT
 from engine.inspection.checks import health_of
 from engine.probes import ODD_ANSWER, Leads, Probe, Reading, Session, View
 from engine.probes._checks import node_checks
+from engine.run._roles import Roles
 from engine.run.lane import Deadlines, Lane
 from engine.samples import Status
 from engine.target import Node, Target
@@ -120,6 +121,8 @@ class _Service:
         self.checked_at = 0  # monotonic ns
         self._views: list[View | None] = []
         self._leader: str | None = None
+        self._may_be_cluster = probe._has_lasting_leader and len(self._target.nodes) > 1
+        self._roles: Roles | None = None  # from the first answer about a leader on
 
     def check(self, now: int, planned: bool = True) -> None:
         if len(self._open) >= self._max_open:
@@ -165,6 +168,10 @@ class _Service:
 
     def _with_leader(self, nodes: list[NodeCheck]) -> list[NodeCheck]:
         views = [session.view for session in self._sessions[: len(nodes)]]
+        if self._roles is None and self._may_be_cluster and any(views):
+            self._roles = Roles(self._target)
+        if self._roles:
+            nodes = self._roles.add_to(nodes, views, now_ns() / NS)
         if not any(views):
             return nodes
         if views != self._views:

@@ -8,6 +8,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "footprint", "node": …}                   -> {"footprint": …}     as Driver.footprint
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
     {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
+    {"do": "resources", "node": …}                   -> {"counters": …}      its CPU time and memory, or null
     {"do": "calls", "containers": [ID]}              -> {"calls": {ID: ["10.96.0.7:6379"]}}   for discovery
     {"do": "stacks", "node": …}                      -> {"stacks": …}        of the threads of its processes
     {"do": "ready", "node": …}                       -> {"started": false}   as Driver.prepare, and its release
@@ -41,7 +42,7 @@ from pathlib import Path
 from engine import state as files
 from engine import undo
 from engine.clock import now_ns
-from engine.drivers import Driver, Message, RemoteAnswer, control
+from engine.drivers import Driver, Message, RemoteAnswer, _resources, control
 from engine.drivers._local import exit_watch
 from engine.errors import BadInput, EngineError, Refused, to_answer
 from engine.host import hierarchies
@@ -96,6 +97,10 @@ def _runs(state: Path, message: Message) -> RemoteAnswer:
 
 def _exits(state: Path, message: Message) -> RemoteAnswer:
     return {"watch": exit_watch.serve(message["id"], _node(message), last=message.get("last", False))}
+
+
+def _counters(state: Path, message: Message) -> RemoteAnswer:
+    return {"counters": _resources.serve(_node(message))}
 
 
 def _calls(state: Path, message: Message) -> RemoteAnswer:
@@ -249,6 +254,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "footprint": _footprint,
     "runs": _runs,
     "exits": _exits,
+    "resources": _counters,
     "calls": _calls,
     "stacks": _stacks,
     "ready": _ready,

@@ -1,11 +1,12 @@
 // The charts of a run on a common time axis, with synchronized zoom and hover. Fault windows are violet.
 /* global Plotly */
+import { CONFIG, gridOf, showKey, styleOf } from './chart-parts.js'
 import { showClock } from './clock-hover.js'
 import { colors } from './colors.js'
 import { dataOf, PLOTS } from './plots.js'
 import { make, plain } from './format.js'
 
-export const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false }
+export { CONFIG }
 const TONES = ['teal', 'teal-ink', 'teal-tint', 'amber', 'red', 'violet', 'violet-ink', 'violet-tint', 'blue', 'ink', 'muted',
   'line', 'panel', 'sunk', 'edge', 'slate', 'brown', 'rose', 'olive', 'cyan']
 const EVERY = 50 // shortest time between two drawings in ms
@@ -56,7 +57,7 @@ export class Charts {
 
   /** The window may have changed while the tab of the charts was closed. */
   resize() {
-    if (this.root.clientWidth) for (const div of Object.values(this.divs)) Plotly.Plots.resize(div)
+    if (this.root.clientWidth) for (const div of Object.values(this.divs)) if (div.clientWidth) Plotly.Plots.resize(div)
   }
 
   _round(waiting) {
@@ -82,7 +83,7 @@ export class Charts {
 
   /** Charts far outside of the window are drawn when they come near. */
   _seen(entries) {
-    for (const { target, isIntersecting } of entries) target.away = !isIntersecting
+    for (const { target, isIntersecting } of entries) this.divs[target.dataset.chart].away = !isIntersecting
     const due = [...this.stale].filter((plot) => !this.divs[plot.name].away)
     for (const plot of due) {
       this.stale.delete(plot)
@@ -95,8 +96,10 @@ export class Charts {
     const traces = plot.traces(this.data, this.palette, this)
     const height = plot.height?.(this.data) ?? 0
     const div = this._div(plot, height)
-    this._key(div, traces.filter((trace) => trace.key))
-    Plotly.react(div, [...this._bands(), ...traces.map(({ key, ...trace }) => trace)], this._layout(plot, height), CONFIG)
+    showKey(div.closest('.chart-box'), traces, plot.note?.(this.data))
+    div.parentElement.hidden = Boolean(plot.note) && !traces.length
+    if (div.parentElement.hidden) return
+    Plotly.react(div, [...this._bands(), ...traces.map(({ key, sign, ...trace }) => trace)], this._layout(plot, height), CONFIG)
     if (!div.listens) this._listen(div)
     div.dataset.points = String(Math.max(0, ...traces.map((trace) => trace.x?.length ?? 0)))
   }
@@ -113,7 +116,7 @@ export class Charts {
     section.dataset.chart = name
     this._place(section, name)
     this.divs[name] = div
-    this.near.observe(div)
+    this.near.observe(section)
     return div
   }
 
@@ -148,17 +151,6 @@ export class Charts {
       if (at === null) Plotly.Fx.unhover(div)
       else Plotly.Fx.hover(div, { xval: at }, ['xy2'])
     }
-  }
-
-  _key(div, traces) {
-    const key = JSON.stringify(traces.map((trace) => [trace.key, trace.line]))
-    if (div.key === key) return
-    div.key = key
-    div.closest('.chart-box').querySelector('.chart-key').replaceChildren(...traces.map((trace) => {
-      const sign = make('i', trace.line?.dash ? 'dashed' : '')
-      sign.style.borderTopColor = trace.line?.color ?? 'currentColor'
-      return make('span', '', sign, trace.key)
-    }))
   }
 
   get end() {
@@ -205,13 +197,11 @@ export class Charts {
 
   _layout({ yaxis, labels = false, hovermode = 'x unified' }, height) {
     const { palette: c, compact } = this
-    const grid = { gridcolor: c.line, zeroline: false, linecolor: c.line, tickfont: { color: c.muted, size: 11 } }
+    const grid = gridOf(c)
     return {
       height: height || undefined,
       margin: { l: this.left, r: this.right, t: labels ? 20 : 6, b: 22, autoexpand: false },
-      paper_bgcolor: 'rgba(0,0,0,0)', plot_bgcolor: 'rgba(0,0,0,0)', showlegend: false, bargap: 0.3,
-      font: { family: 'Inter, system-ui, sans-serif', color: c.muted, size: 11 }, dragmode: compact ? false : 'zoom',
-      hovermode, hoverlabel: { bgcolor: c.panel, bordercolor: c.line, font: { color: c.ink, size: 12 } },
+      ...styleOf(c), bargap: 0.3, dragmode: compact ? false : 'zoom', hovermode,
       xaxis: { ...grid, range: [...this.range], fixedrange: compact, ticks: '', ticksuffix: ' s', hoverformat: '.2f', showgrid: false, nticks: 6, anchor: 'y' },
       // bands are drawn below the data, on the first pair of axes, from 0 to 1
       yaxis: { range: [0, 1], visible: false, fixedrange: true },

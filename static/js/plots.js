@@ -1,8 +1,8 @@
 // The charts of a run: title, traces, and whether there is data.
 import { plain } from './format.js'
-import { answered, asked, availability, errors, heat, lags, latency, LIMIT, operations, outgoing, probesOf, shares } from './series.js'
+import { IDENTITIES, resourceAxis, RESOURCES, resourceTraces, withoutData } from './resources.js'
+import { answered, asked, availability, errors, heat, lags, latency, LIMIT, operations, outgoing, probesOf, samples, shares } from './series.js'
 
-const IDENTITIES = ['blue', 'teal', 'slate', 'brown', 'rose', 'olive', 'cyan']
 const TROUBLES = ['red', 'amber', 'brown', 'rose', 'olive', 'slate']
 
 const line = (color, dash) => ({ color, width: 1.8, shape: 'hv', ...(dash ? { dash } : {}) })
@@ -163,6 +163,17 @@ function viewInWords({ node, sees, reachable, start, end }) {
   return `${plain(node)}: ${what}<br>${start.toFixed(2)} s to ${end === null ? 'now' : `${end.toFixed(2)} s`}`
 }
 
+/** The nodes of the target, and those of watched services that have data. */
+function resourceNodes({ intervals, run }, figure, c = {}) {
+  const own = run?.nodes ?? []
+  return samples(intervals, figure, run?.target, own).map((node, i) => ({ ...node, color: c[IDENTITIES[i % IDENTITIES.length]] }))
+}
+
+const resourcePlot = (figure) => ({
+  name: figure, title: RESOURCES[figure].title, subtitle: RESOURCES[figure].subtitle, has: () => true, yaxis: resourceAxis(figure),
+  traces: (data, c) => resourceTraces(figure, resourceNodes(data, figure, c), c), note: (data) => withoutData(resourceNodes(data, figure)),
+})
+
 const rising = { rangemode: 'tozero', nticks: 5, tickmode: 'auto' }
 const share = { range: [-4, 104], tickmode: 'array', tickvals: [0, 50, 100], ticktext: ['0%', '50%', '100%'] }
 const MAGNITUDES = { tickmode: 'array', ticks: '', tickvals: [0, 2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22], ticktext: ['0.1 ms', '0.3 ms', '1 ms', '3 ms', '10 ms', '30 ms', '100 ms', '0.3 s', '1 s', '3 s', '10 s', '30 s'] }
@@ -193,6 +204,8 @@ export const PLOTS = [
   { name: 'errors', title: 'Errors', subtitle: 'per second, including the checks of single nodes', has: ({ intervals }) => intervals.some((i) => i.errors), traces: ({ intervals }, c) => stacked(errors(intervals), TROUBLES.map((name) => c[name]), '%{y:.0f} per second'), yaxis: { ...rising, ticksuffix: '/s' } },
   { name: 'shares', title: 'Requests by node', subtitle: 'share of operations', has: ({ intervals }) => intervals.some((i) => i.ops?.shares), traces: (data, c) => shareTraces(data, c, asked), yaxis: share },
   { name: 'answered', title: 'Responses by node', subtitle: 'share of checks through the balancer', has: ({ intervals }) => intervals.some((i) => i.answered), traces: (data, c) => shareTraces(data, c, answered), yaxis: share },
+  resourcePlot('cpu'),
+  resourcePlot('memory'),
   { name: 'lag', title: 'Replica lag', subtitle: 'bytes behind the leader', has: ({ intervals }) => intervals.some((i) => i.lag), traces: lagTraces, yaxis: ({ intervals }) => ({ ...rising, tickformat: '~s', ticksuffix: ' B', ...(intervals.some(({ lag }) => Math.max(...Object.values(lag ?? {})) > 10) ? {} : { range: [0, 10] }) }) },
   {
     name: 'leader', title: 'Leader', subtitle: 'as seen by each node; red: none, gray: not responding', has: ({ lanes }) => [...lanes.values()].some((lane) => lane.length),
@@ -207,5 +220,5 @@ export function dataOf({ intervals, lanes, at, services, effects, locks = [], lo
   const exits = turns.filter(({ running }) => typeof running === 'boolean')
   const probes = probesOf(intervals)
   const users = statuses?.users.length ? statuses.users : probes
-  return { intervals, lanes, at, services, users, tones, target: run?.target, marks, locks, logMarks, exits, journeys: services.some(({ journey }) => journey), probes, nodes: [...lanes.keys()] }
+  return { intervals, run, lanes, at, services, users, tones, target: run?.target, marks, locks, logMarks, exits, journeys: services.some(({ journey }) => journey), probes, nodes: [...lanes.keys()] }
 }

@@ -76,12 +76,21 @@ function mergedCalls(a, b) {
   return { to: a.to, calls: a.calls + b.calls, gave_up: a.gave_up + b.gave_up, per_pass: highest('per_pass'), wait: highest('wait'), gave_up_after: highest('gave_up_after') }
 }
 
+const nodeKey = ({ service, node }) => JSON.stringify([service, node])
+const byNode = ({ resources = [] }) => Object.fromEntries(resources.map((own) => [nodeKey(own), own]))
+
+function mergedSample(a, b) {
+  const highest = (key) => worst(present([a[key], b[key]]))
+  return { ...a, ...b, cpu: highest('cpu'), memory: highest('memory'), restarts: (a.restarts ?? 0) + (b.restarts ?? 0) }
+}
+
 /** Merges the keys that only some intervals have: sums, and the largest lag. */
 function mergedRest(a, b) {
   const merged = {
     heat: flat(joined(buckets(a.heat), buckets(b.heat), add)),
     errors: joined(a.errors, b.errors, add),
     lag: joined(a.lag, b.lag, Math.max),
+    resources: (a.resources || b.resources) && Object.values(joined(byNode(a), byNode(b), mergedSample)),
     answered: joined(a.answered, b.answered, add),
     calls: (a.calls || b.calls) && Object.values(joined(byDestination(a), byDestination(b), mergedCalls)),
   }
@@ -182,6 +191,29 @@ export function lags(intervals) {
     const values = present(group.map((interval) => interval.lag?.[name]))
     return values.length ? worst(values) : null
   })])
+}
+
+/** The samples of `cpu` or `memory` of each node, beginning with the `names` of the target's nodes. */
+export function samples(intervals, figure, target, names) {
+  const nodes = new Map()
+  const nodeOf = (own) => {
+    const name = own.service === target || own.node.startsWith(own.service) ? own.node : `${own.service} ${own.node}`
+    if (!nodes.has(nodeKey(own))) nodes.set(nodeKey(own), { name, used: { x: [], y: [] }, limit: { x: [], y: [] }, restarts: [] })
+    return nodes.get(nodeKey(own))
+  }
+  for (const node of names) nodeOf({ service: target, node })
+  for (const group of grouped(intervals)) {
+    const taken = group.map(byNode).reduce((a, b) => joined(a, b, mergedSample))
+    for (const own of Object.values(taken)) {
+      const { used, limit, restarts } = nodeOf(own)
+      for (const [line, value] of [[used, own[figure]], [limit, own[`${figure}_limit`]]]) {
+        line.x.push(group[0].t)
+        line.y.push(value ?? null)
+      }
+      if (own.restarts) restarts.push(group[0].t)
+    }
+  }
+  return [...nodes.values()]
 }
 
 /** For each destination of outgoing calls, the highest values of one figure. `calls` are those of a second. */

@@ -19,6 +19,8 @@ from apps.dashboard.models import OverviewShare, Period, Setup
 from apps.experiments.services import save_experiment
 from apps.histories import services as histories
 from apps.journeys import services as journeys
+from apps.monitors import _heartbeats
+from apps.monitors.models import Heartbeat
 from apps.notifications.models import Route
 from apps.notifications.services import save_route
 from apps.reports import services as reports
@@ -171,6 +173,9 @@ def fill():
     )
     approval = approvals.ask(guarded.current, "anna", "hand", on_page=True)
     status_page = add_status_page()
+    heartbeat = _heartbeats.save(
+        Heartbeat(target=journey.target), {"name": "Nightly count", "schedule": "30 2 * * *"}
+    )
     overview = OverviewShare.objects.create(
         user=admin, made_by="admin", period=Period.WEEK, ends_at=ago(days=-7)
     )
@@ -194,6 +199,7 @@ def fill():
         "assessments:detail": assessment.get_absolute_url(),
         "assessments:finding": assessment.findings.first().get_absolute_url(),
         "assessments:detail calls": f"{assessment.get_absolute_url()}#calls",
+        "monitors:edit_heartbeat": reverse("monitors:edit_heartbeat", args=[heartbeat.pk]),
         "runs:report unbegun": reverse("runs:report", args=[unbegun.pk]),
         "runs:approval": approval.get_absolute_url(),
         "targets:environment": reverse("targets:environment", args=[guarded.target.environment_id]),

@@ -36,16 +36,16 @@ NO_PAGES = {
     "status:replace_link", "status:delete", "searches:begin", "searches:stop",
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen", "assessments:continue",
-    "assessments:assign",
+    "assessments:assign", "monitors:replace_heartbeat", "monitors:delete_heartbeat",
     # parts of pages
-    "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
+    "searches:progress", "monitors:latency", "monitors:incident_charts", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",
     "targets:calls", "targets:collisions", "assessments:watch", "experiments:start_summary", "runs:key_figures",
     # files, streams and words for machines
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",
     "overview_file", "shared_overview_file", "docs_picture", "audit:export", "assessments:export",
     "experiments:document", "experiments:chaos_toolkit", "histories:file", "histories:result", "healthz", "readyz", "favicon",
-    "moved", "metrics", "runs:dashboard",
+    "moved", "metrics", "heartbeat", "runs:dashboard",
 }  # fmt: skip
 
 NOT_FOUND = {"nowhere": "/nowhere/", "choose_password": "/password/x/x/"}

@@ -1,4 +1,4 @@
-"""Attributes each failure of a check. The parts of a service are its nodes, its entry address and its journeys."""
+"""Attributes each failure of a check. The parts of a service are its nodes, its entry address, its journeys and its problems."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -42,6 +42,11 @@ class Attribution:
         """The services whose run has just ended. They need checks now, whatever their interval."""
         return {key for key, (_, end) in self._past.items() if end <= now < end + GRACE + LATE}
 
+    @property
+    def reached(self) -> set[int]:
+        """The services that a run can affect now."""
+        return set(self._current)
+
     def attributed(self, check: ServiceCheck, service: Target, last_pass: datetime | None) -> ServiceCheck:
         """`last_pass` is when a journey last failed, which may be long before the check."""
         key = check.target
@@ -78,7 +83,7 @@ class Attribution:
         self, key: int, service: Target, part: str, state: State, reach: Reach, end: datetime | None
     ) -> bool:
         """Whether the run can't explain this failure. It explains errors, timeouts and crashes of any node in reach."""
-        if part in (ENTRY, JOURNEYS):
+        if all(node.name != part for node in service.nodes):
             return False
         if reach.only_clients:
             return True
@@ -96,8 +101,10 @@ class Attribution:
 
     def _resume(self, now: datetime) -> None:
         """After a restart of the monitor, open incidents keep their causes."""
-        ongoing = Incident.objects.filter(ended_at=None).values_list("target", "hurt", "run", "nodes")
-        for key, is_of_run, run, nodes in ongoing:
+        ongoing = Incident.objects.filter(ended_at=None)
+        for key, is_of_run, run, nodes, problems in ongoing.values_list(
+            "target", "hurt", "run", "nodes", "problems"
+        ):
             if is_of_run and run:
                 self._past[key] = Reach(run, set(nodes or ()), is_indirect=True), now
             elif nodes is None:  # of an earlier release
@@ -107,4 +114,4 @@ class Attribution:
                     *Node.objects.filter(target=key, up=False).values_list("name", flat=True),
                 }
             else:
-                self._real[key] = set(nodes or (ENTRY, JOURNEYS))
+                self._real[key] = {*(nodes or (ENTRY, JOURNEYS)), *(problems or ())}

@@ -124,7 +124,7 @@ class Details(Summary):
         rows = [row for row in self.audience if row["service"] in self.services]
         if failed := [row for row in rows if row["failed"]]:
             return f"checks of {self._names(failed)} failed"
-        if not (rows := list(filter(self.was_checked, rows))):
+        if self.incident.problems or not (rows := list(filter(self.was_checked, rows))):
             return "no check measures the impact on users"
         if any(row["has_journeys"] for row in rows):
             return f"checks and journeys of {self._names(rows)} passed"

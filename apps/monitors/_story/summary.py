@@ -77,13 +77,31 @@ class Summary:
         return [node for node in nodes if last.get(node) not in (State.UP, State.SLOW)] or nodes
 
     @property
+    def _all_nodes(self) -> set[str]:
+        parts = self.incident.checks[-1][1] if self.incident.checks else {}
+        return set(parts) - {ENTRY, JOURNEYS, *(self.incident.problems or ())}
+
+    @property
+    def problem(self) -> list[str]:
+        """The subject and the condition of the `Problem` that the incident is about; empty if checks have failed."""
+        incident, problems = self.incident, self.incident.problems or {}
+        seen = [states for at, states in incident.checks or () if at >= incident.began_at.timestamp()]
+        for states in seen if incident.ended_at else reversed(seen):  # the first cause, or the present one
+            if failed := [part for part, state in states.items() if state not in (State.UP, State.SLOW)]:
+                return list(problems[failed[0]]) if problems.keys() >= set(failed) else []
+        return []
+
+    @property
     def headline(self) -> str:
         """`shop2 has been down for 4 min`"""
         incident, nodes = self.incident, self.nodes
         subject, is_plural = incident.target.name, False
         condition = {Status.DOWN: "down", Status.FAILING: "failing"}.get(Status(incident.status), "degraded")
-        others = incident.checks and incident.checks[-1][1].keys() - {*nodes, ENTRY, JOURNEYS}
-        if nodes and (incident.status == Status.PART or others):
+        others = self._all_nodes - set(nodes)
+        if problem := self.problem:
+            named, condition = problem
+            subject = f"{named} of {subject}" if named else subject
+        elif nodes and (incident.status == Status.PART or others):
             named = TEMPORARY.sub("", join(nodes)) if len(nodes) <= MAX_NAMED else count(len(nodes), "node")
             subject, is_plural = (
                 named if named.startswith(subject) else f"{named} of {subject}",
@@ -113,7 +131,7 @@ class Summary:
             return ""
         if any(row["failed"] for row in rows if row["service"] in self.services):
             return "errors"
-        if not rows or not all(map(self.was_checked, rows)):
+        if incident.problems or not rows or not all(map(self.was_checked, rows)):
             return ""
         # A health page may pass although a whole service behind it is down.
         is_known = incident.status == Status.PART or any(row["has_journeys"] for row in rows)
@@ -130,7 +148,7 @@ class Summary:
         incident = self.incident
         if not incident.checks or [row["service"] for row in self.audience] != [incident.target_id]:
             return ""
-        nodes = incident.checks[-1][1].keys() - {ENTRY, JOURNEYS}
+        nodes = self._all_nodes
         up = len(nodes - set(self.nodes))
         present_tense = "answers" if up == 1 else "answer"
         verb = "answered" if incident.ended_at else present_tense

@@ -4,10 +4,11 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from django import template
+from django.utils import timezone
 from django.utils.html import format_html
 
-from apps.monitors import _story, certificates, uptime
-from apps.monitors.models import Incident
+from apps.monitors import _heartbeats, _story, certificates, uptime
+from apps.monitors.models import Heartbeat, Incident
 from apps.targets.models import Target
 
 register = template.Library()
@@ -26,6 +27,12 @@ def uptime_summary(target: Target) -> uptime.UptimeSummary:
 @register.simple_tag
 def incidents_of(target: Target, limit: int = 8) -> list[Incident]:
     return list(target.incidents.filter(hurt=False).defer("logs")[:limit])
+
+
+@register.simple_tag
+def heartbeats_of(target: Target) -> list[tuple[Heartbeat, str]]:
+    """Each with its state."""
+    return [(one, _heartbeats.state_of(one, timezone.now())) for one in target.heartbeats.all()]
 
 
 @register.filter

@@ -1,6 +1,6 @@
 """A strip whose bars have words, such as the roles of a node. `reports/_state_strip.html` shows it."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from apps.reports._page.tracks import Scale
@@ -59,7 +59,14 @@ class StateStrip(NamedTuple):
     bars: list[Bar]
 
 
-def state_strip(name: str, note: str, periods: Sequence[Period], scale: Scale) -> StateStrip:
+def _in_run(period: Period) -> str:
+    return f"{period.start:.1f} to {period.end:.1f} s"
+
+
+def state_strip(
+    name: str, note: str, periods: Sequence[Period], scale: Scale, when: Callable[[Period], str] = _in_run
+) -> StateStrip:
+    """`when` gives the time of a period for its tooltip."""
     paths = [
         (
             look.style,
@@ -68,11 +75,11 @@ def state_strip(name: str, note: str, periods: Sequence[Period], scale: Scale) -
         for state, look in LOOKS.items()
     ]
     longest = sorted(periods, key=lambda one: one.start - one.end)[:MAX_BARS]
-    bars = [_bar(one, periods, scale) for one in sorted(longest, key=lambda one: one.start)]
+    bars = [_bar(one, periods, scale, when(one)) for one in sorted(longest, key=lambda one: one.start)]
     return StateStrip(name, note, [(style, path) for style, path in paths if path], bars)
 
 
-def _bar(period: Period, others: Sequence[Period], scale: Scale) -> Bar:
+def _bar(period: Period, others: Sequence[Period], scale: Scale, when: str) -> Bar:
     look = LOOKS[period.state]
     words = [*(one.format(text.join(period.nodes)) for one in look.with_nodes if period.nodes), period.state]
     above = list(LOOKS)[list(LOOKS).index(period.state) + 1 :]
@@ -82,6 +89,6 @@ def _bar(period: Period, others: Sequence[Period], scale: Scale) -> Bar:
     def fitting(pixels: int) -> str:
         return next((one for one in words if len(one) * LETTER + PADDING <= free * pixels), "")
 
-    title = f"{text.capitalize(words[0])}: {period.start:.1f} to {period.end:.1f} s"
+    title = f"{text.capitalize(words[0])}: {when}"
     x, width = scale.percent(period.start), scale.percent(period.end - period.start)
     return Bar(look.style, x, width, title, fitting(WIDE), fitting(NARROW))

@@ -78,8 +78,10 @@ TABLE: Table = {
         signed_in="observed records",
     ),
     events.Interval: Fields(
-        "t width probes nodes ops heat errors lag answered passes calls", signed_in="errors_by_service"
+        "t width probes nodes ops heat errors lag answered passes calls resources",
+        signed_in="errors_by_service",
     ),
+    events.NodeResources: Fields(visible="service node cpu memory cpu_limit memory_limit restarts"),
     events.ProbeInterval: Fields("good total p50 p99 max failed_after timed_out"),
     events.NodeInterval: Fields("good there bad total"),
     events.OperationsInterval: Fields("ok fail info p50 p99 shares writes"),

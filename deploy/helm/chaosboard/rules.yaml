@@ -3,6 +3,7 @@ view:
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [services, events], verbs: [list]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get]}
+  - {apiGroups: [metrics.k8s.io], resources: [pods], verbs: [get]}
   - {apiGroups: [apps], resources: [deployments, statefulsets, replicasets], verbs: [get, list]}
 secrets:
   - {apiGroups: [""], resources: [secrets], verbs: [get]}

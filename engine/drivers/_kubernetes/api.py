@@ -70,14 +70,15 @@ class Api:
         body: Any = None,
         query: dict[str, object] | None = None,
         budget: bool = False,
+        once: bool = False,
     ) -> Object:
-        """The answer. `budget`: a 429 for a disruption budget is final.
+        """The answer. `budget`: a 429 for a disruption budget is final. With `once`, every error is.
 
         Raises NotThere, Conflict, Gone, TooMany, Refused (403, 422) or Unreachable.
         """
         path = place.path + (f"/{sub}" if sub else "")
         began = time.monotonic()
-        for left in reversed(range(self._tries)):
+        for left in reversed(range(1 if once else self._tries)):
             try:
                 answer = self.send(method, path, body, query or {}, self._timeouts)
                 return dict(json.loads(answer.data))

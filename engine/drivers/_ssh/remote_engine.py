@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Required, TypedDict
 from engine.drivers._base import REGISTRY, Driver, drivers_of
 from engine.errors import EngineError, raise_from_answer
 from engine.host._footprints import Footprint
+from engine.host._resources import Counters, Source
 from engine.json_object import Json
 from engine.parameters import Privilege, build, param
 from engine.target import Node, NodeDocument
@@ -60,6 +61,7 @@ class RemoteAnswer(TypedDict, total=False):
     delay: float  # the seconds of Delayed
     copy: Json
     watch: Json  # the life and the exits of a node
+    counters: Json | None  # the CPU time and memory of a node
     calls: dict[str, list[str]]  # by the id of a container
     stacks: Json  # of the threads of a node
     footprint: dict[str, list[str]]
@@ -80,6 +82,7 @@ ANSWER_TIMEOUTS = {  # seconds, by what is asked: injecting and rolling back wai
     "footprint": 5.0,
     "runs": 5.0,
     "exits": 5.0,
+    "resources": 5.0,
     "calls": 3.0,
     "trace": 5.0,
 }
@@ -159,6 +162,13 @@ class RemoteDriver(Driver, ABC):
 
     def footprint(self, node: Node) -> Footprint:
         return Footprint.from_dict(self.ask({"do": "footprint", "node": self.remote_node(node)})["footprint"])
+
+    def _resource_source(self, node: Node) -> Source | None:
+        def read() -> Counters | None:
+            told = self.ask({"do": "resources", "node": self.remote_node(node)})["counters"]
+            return Counters(**{one.name: told[one.name] for one in fields(Counters)}) if told else None
+
+        return Source(read, pause=1.0)
 
     def why_not_running(self, node: Node) -> str:
         return str(self.ask({"do": "runs", "node": self.remote_node(node)})["why"])

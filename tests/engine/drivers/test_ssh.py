@@ -18,6 +18,7 @@ import pytest
 
 from engine import ROOT, drivers, undo
 from engine.drivers import _bundle
+from engine.drivers._resources import Meter
 from engine.drivers.ssh import Ssh
 from engine.errors import EngineError, Refused
 from engine.faults import REGISTRY as FAULTS
@@ -370,3 +371,8 @@ def test_a_process_has_one_footprint_here_and_over_ssh(sshd, napper, python):
     footprint = drivers.control(far).footprint(far)
     assert footprint.own == of_processes([napper.pid]).own
     assert footprint.overlaps(of_address(f"localhost:{napper.port}"))
+
+
+def test_the_memory_of_a_process_is_read_over_ssh(sshd, napper, python):
+    sample = Meter().sample(node(sshd, napper, python))
+    assert sample.memory == pytest.approx(psutil.Process(napper.pid).memory_info().rss, rel=0.1)

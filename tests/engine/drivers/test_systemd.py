@@ -473,3 +473,14 @@ def test_the_settings_of_the_next_start_leave_out_a_variable_that_is_unset_again
         )
         assert "1002" in settings
         assert ("--wsrep-new-cluster" in settings) == (verb == "set-environment")
+
+
+@EACH
+def test_a_unit_has_its_memory_and_a_new_life_after_a_restart(far: FarEnd, host: Booted) -> None:
+    before = far.ask("resources", node=node("web"))["counters"]
+    assert 0 < before["memory"] < 2**25
+    assert before["cpu_time"] is not None
+    host.systemctl("restart", "web")
+    assert far.ask("resources", node=node("web"))["counters"]["life"] != before["life"]
+    host.systemctl("stop", "web")
+    assert far.ask("resources", node=node("web"))["counters"] is None

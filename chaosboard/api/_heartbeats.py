@@ -1,0 +1,95 @@
+"""The heartbeats of a service. Only the operations that make a URL return it, since it is a secret."""
+
+from datetime import datetime
+from typing import Any
+
+from django.http import HttpRequest
+from django.shortcuts import get_object_or_404
+from django.utils import timezone
+from ninja import Field, Router, Schema, Status
+
+from apps.monitors import _heartbeats
+from apps.monitors.models import Heartbeat
+from apps.targets.models import Target
+from chaosboard.api.answers import body, request_schema
+
+router = Router()
+PROPERTIES = {
+    "name": {"type": "string"},
+    "schedule": {"type": "string", "description": "an interval such as 10m, or a cron expression"},
+    "timezone": {"type": "string", "description": "of a cron expression; default: UTC"},
+    "grace": {"type": ["string", "number"], "description": "how late a call may be; default: 1m"},
+}
+
+
+class HeartbeatInfo(Schema):
+    id: int
+    name: str
+    schedule: str
+    timezone: str
+    grace: float
+    state: str = Field(description="waiting for the first call, ok, late or failed")
+    called_at: datetime | None
+    late_at: datetime | None = Field(description="the deadline of the next call")
+    failure: str = Field(description="that the last call has reported")
+
+    @staticmethod
+    def resolve_state(heartbeat: Heartbeat) -> str:
+        return _heartbeats.state_of(heartbeat, timezone.now())
+
+
+class HeartbeatWithUrl(HeartbeatInfo):
+    url: str
+
+    @staticmethod
+    def resolve_url(heartbeat: Heartbeat) -> str:
+        return _heartbeats.url_of(heartbeat)
+
+
+class Heartbeats(Schema):
+    heartbeats: list[HeartbeatInfo]
+
+
+def _find(pk: int, heartbeat: int) -> Heartbeat:
+    return get_object_or_404(Heartbeat, pk=heartbeat, target=get_object_or_404(Target, pk=pk))
+
+
+@router.get("/{int:pk}/heartbeats", response=Heartbeats, summary="List the heartbeats of a service")
+def index(request: HttpRequest, pk: int) -> Any:
+    return {"heartbeats": get_object_or_404(Target, pk=pk).heartbeats.all()}
+
+
+@router.post(
+    "/{int:pk}/heartbeats",
+    response={201: HeartbeatWithUrl},
+    summary="Add a heartbeat",
+    openapi_extra=request_schema(PROPERTIES, ["name", "schedule"]),
+)
+def create(request: HttpRequest, pk: int) -> Any:
+    return Status(201, _heartbeats.save(Heartbeat(target=get_object_or_404(Target, pk=pk)), body(request)))
+
+
+@router.put(
+    "/{int:pk}/heartbeats/{int:heartbeat}",
+    response=HeartbeatInfo,
+    summary="Change a heartbeat; missing fields keep their value",
+    openapi_extra=request_schema(PROPERTIES, []),
+)
+def update(request: HttpRequest, pk: int, heartbeat: int) -> Any:
+    return _heartbeats.save(_find(pk, heartbeat), body(request))
+
+
+@router.post(
+    "/{int:pk}/heartbeats/{int:heartbeat}/url",
+    response=HeartbeatWithUrl,
+    summary="Replace the URL of a heartbeat",
+)
+def replace(request: HttpRequest, pk: int, heartbeat: int) -> Any:
+    _heartbeats.replace_key(row := _find(pk, heartbeat))
+    return row
+
+
+@router.delete("/{int:pk}/heartbeats/{int:heartbeat}", response={204: None}, summary="Delete a heartbeat")
+def delete(request: HttpRequest, pk: int, heartbeat: int) -> Any:
+    _find(pk, heartbeat).delete()
+    return Status(204, None)

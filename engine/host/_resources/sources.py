@@ -1,0 +1,121 @@
+"""The sources on this host. They only read files of the kernel, so a reading takes no question to a manager."""
+
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from engine.errors import EngineError
+from engine.host import group_limits, hierarchies, processes
+from engine.host._processes.lineage import read
+from engine.host._resources.counters import Counters, Source
+
+PAGE = os.sysconf("SC_PAGE_SIZE")
+STATE, TIMES, STARTED = 0, slice(11, 15), 19  # in /proc/PID/stat, after the name
+
+
+def of_processes(pids: Sequence[int]) -> Source:
+    """These processes with their descendants. The first one is the main process. Raises Unreachable."""
+    return Source(_Family(pids).read)
+
+
+def of_group(pids: Sequence[int], name: str, restarts: int | None = None) -> Source:
+    """The control group that has `name` in its path. As `of_processes` if the kernel does not count for such a group."""
+    family = _Family(pids, restarts)
+    with suppress(EngineError, OSError, LookupError):
+        if (group := _Group(family, name)).read():
+            return Source(group.read)
+    return Source(family.read)
+
+
+class _Family:
+    def __init__(self, pids: Sequence[int], restarts: int | None = None) -> None:
+        self.main, self.restarts = processes.identity(pids[0]), restarts
+        self.life = "{pid} {started}".format(**self.main)
+        self._others = [
+            {"pid": pid, "started": int(stat[STARTED])} for pid in pids[1:] if (stat := _stat(pid))
+        ]
+        self._membership = b""
+        self._groups: list[str] = []  # that hold only this family
+
+    def read(self) -> Counters | None:
+        if not _is_running(self.main):
+            return None
+        roots = [self.main["pid"], *(one["pid"] for one in self._others if _is_running(one))]
+        pids = {pid for root in roots for pid in (root, *processes.descendants(root))}
+        ticks = sum(int(number) for pid in pids for number in _stat(pid)[TIMES])  # with ended children
+        memory = _memory(pids)
+        cpu_limit, memory_limit = self._limits(pids, memory)
+        cpu_time = ticks / processes.TICKS_PER_SECOND
+        return Counters(self.life, cpu_time, memory, cpu_limit, memory_limit, restarts=self.restarts)
+
+    def _limits(self, pids: set[int], memory: int) -> tuple[float | None, int | None]:
+        """The limit of a group that also holds other programs, such as a login session, is not the node's."""
+        if (membership := read(self.main["pid"], "cgroup")) != self._membership:
+            self._membership = membership
+            self._groups = [group for group in _groups_of(self.main["pid"]) if _holds_only(group, pids)]
+        if not self._groups or (usage := group_limits.usage(self._groups)) is None:
+            return None, None
+        # The group of a `throttle` fault does not count the memory that the node had before.
+        if usage.memory and any(Path(group).name.startswith(hierarchies.PREFIX) for group in self._groups):
+            return usage.cpu, usage.memory + max(memory - usage.used, 0)
+        return usage.cpu, usage.memory
+
+
+class _Group:
+    """Memory is the working set, as in `docker stats` and `kubectl top`: the usage without inactive page cache."""
+
+    def __init__(self, family: _Family, name: str) -> None:
+        self._family, pid = family, family.main["pid"]
+        self._groups = _groups_of(pid)
+        memory = hierarchies.place(pid, "memory")
+        # In v2, every group counts its CPU time, also without the controller.
+        cpu = memory if memory and hierarchies.is_v2(memory) else hierarchies.place(pid, "cpuacct")
+        if cpu is None or memory is None or not all(name in str(group) for group in (cpu, memory)):
+            raise LookupError("The process has no control group of its own.")
+        self._cpu, self._memory = cpu, memory
+
+    def read(self) -> Counters | None:
+        family = self._family
+        if not _is_running(family.main) or (usage := group_limits.usage(self._groups)) is None:
+            return None
+        stat = _table(self._memory / "memory.stat")
+        memory = max(usage.used - stat.get("total_inactive_file", stat.get("inactive_file", 0)), 0)
+        if hierarchies.is_v2(self._cpu):
+            cpu_time = _table(self._cpu / "cpu.stat")["usage_usec"] / 1e6
+        else:
+            cpu_time = int(hierarchies.read(self._cpu / "cpuacct.usage")) / 1e9
+        return Counters(family.life, cpu_time, memory, usage.cpu, usage.memory, restarts=family.restarts)
+
+
+def _stat(pid: int) -> list[bytes]:
+    return read(pid, "stat").rpartition(b")")[2].split()
+
+
+def _is_running(process: processes.Identity) -> bool:
+    stat = _stat(process["pid"])
+    return bool(stat) and stat[STATE] not in b"ZX" and int(stat[STARTED]) == process["started"]
+
+
+def _memory(pids: set[int]) -> int:
+    """Resident bytes. Libraries and shared memory count once, since all workers of a server map the same."""
+    private, most_shared = 0, 0
+    for pid in pids:
+        if pages := read(pid, "statm").split():
+            resident, shared = int(pages[1]), int(pages[2])
+            private, most_shared = private + resident - shared, max(most_shared, shared)
+    return (private + most_shared) * PAGE
+
+
+def _groups_of(pid: int) -> list[str]:
+    return sorted({str(group) for name in group_limits.FILES if (group := hierarchies.place(pid, name))})
+
+
+def _holds_only(group: str, pids: set[int]) -> bool:
+    with suppress(OSError), Path(group, "cgroup.procs").open() as members:
+        return all(int(member) in pids for member in members)
+    return False
+
+
+def _table(file: Path) -> dict[str, int]:
+    return {name: int(number) for name, number in map(str.split, hierarchies.read(file).splitlines())}

@@ -1,0 +1,180 @@
+"""Heartbeats: their URL, their incidents, and the times that don't count against them."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from django.test import Client
+
+from apps.accounts.models import Team
+from apps.audit.models import Entry
+from apps.monitors import _story, services
+from apps.monitors._heartbeats import reception, schedule
+from apps.monitors.models import Heartbeat, Incident
+from apps.notifications.models import Notice
+from apps.targets.models import Target
+from tests.support.rows import factories
+
+job = Client(enforce_csrf_checks=True)
+
+
+@pytest.fixture
+def add(stack, admin_client):
+    """Returns the path of a new heartbeat."""
+
+    def post(service="worker", **settings):
+        data = {"name": "orders", "schedule": "1m", "grace": "10s", **settings}
+        answer = admin_client.post(
+            f"/api/v1/services/{stack.services[service].pk}/heartbeats", data, "application/json"
+        )
+        return (
+            "/heartbeat/" + answer.json()["url"].partition("/heartbeat/")[2]
+            if answer.status_code == 201
+            else answer
+        )
+
+    return post
+
+
+def wait(stack, seconds, **answers):
+    for _ in range(seconds // 5):
+        stack.check(1, every=5, **answers)
+
+
+def summary():
+    return _story.summaries([Incident.objects.get()])[0]
+
+
+@pytest.mark.parametrize(("service", "status"), [("worker", "failing"), ("shop", "part")])
+def test_a_late_call_opens_an_incident_and_the_next_one_closes_it(stack, add, admin_client, service, status):
+    url = add(service)
+    wait(stack, 100)
+    assert job.get(url).status_code == 200
+    wait(stack, 70)
+    assert not Incident.objects.exists()
+    wait(stack, 20)
+    assert (summary().headline, summary().incident.status) == (
+        f"Heartbeat orders of {service} has been late for 20 s",
+        status,
+    )
+    assert 'pill warn">Late' in admin_client.get(f"/services/{stack.services[service].pk}/").text
+    assert (
+        f'heartbeat_ok{{environment="default",heartbeat="orders",service="{service}"}} 0.0'
+        in admin_client.get("/metrics").text
+    )
+    job.post(f"{url}/0")
+    wait(stack, 15)
+    assert summary().incident.ended_at
+    assert [notice.resolved for notice in Notice.objects.order_by("pk")] == [False, True]
+
+
+@pytest.mark.parametrize(("suffix", "words"), [("/fail", "a failure"), ("/137/", "exit status 137")])
+def test_a_reported_failure_opens_an_incident(stack, add, suffix, words):
+    job.get(add() + suffix)
+    wait(stack, 15)
+    assert summary().error == f"Heartbeat orders reported {words}."
+
+
+def test_an_incident_about_a_heartbeat_hides_no_failing_node(stack, add):
+    job.get(add("shop") + "/fail")
+    wait(stack, 15)
+    wait(stack, 15, shop2="down")
+    assert summary().headline.startswith("shop2 has been down")
+    assert "shop2: connection refused" in Notice.objects.order_by("pk")[1].text
+
+
+def stop_everything(stack, monkeypatch):
+    stack.now += timedelta(seconds=100)
+    stack.restart()
+
+
+def stop_the_web(stack, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(reception, "_silences", dict)
+        wait(stack, 100)
+
+
+def restart_the_web(stack, monkeypatch):
+    wait(stack, 5)
+    monkeypatch.setattr(reception, "_silences", lambda: {("another", 2): 0.0})
+
+
+def run_an_experiment(stack, monkeypatch):
+    stack.inject("worker", {"pause": {"nodes": ["worker1"]}})
+    wait(stack, 60)
+    stack.finish()
+
+
+def maintain(stack, monkeypatch):
+    services.set_maintenance(stack.services["worker"], "1m")
+    wait(stack, 60)
+
+
+@pytest.mark.parametrize(
+    "outage", [stop_everything, stop_the_web, restart_the_web, run_an_experiment, maintain]
+)
+def test_a_call_that_chaosboard_may_have_lost_is_not_missed(stack, add, monkeypatch, outage):
+    job.get(add())
+    wait(stack, 55)
+    outage(stack, monkeypatch)
+    wait(stack, 30)
+    assert not Incident.objects.exists()
+    wait(stack, 70)
+    assert "has been late" in summary().headline
+
+
+def test_an_outage_long_before_the_call_is_due_excuses_nothing(stack, add, monkeypatch):
+    job.get(add(schedule="5m"))
+    wait(stack, 10)
+    stop_everything(stack, monkeypatch)
+    wait(stack, 220)
+    assert "has been late" in summary().headline
+
+
+def test_a_cron_job_is_expected_in_its_zone_and_not_on_the_weekend():
+    heartbeat = Heartbeat(schedule="30 2 * * 1-5", timezone="Europe/Berlin", grace=600)
+    for called in (datetime(2027, 1, 8, 1, 35, tzinfo=UTC), datetime(2027, 1, 8, 1, 29, 58, tzinfo=UTC)):
+        assert schedule.deadline(heartbeat, called)["late_at"] == datetime(2027, 1, 11, 1, 40, tzinfo=UTC)
+
+
+def test_calls_are_limited_but_a_failure_gets_through(stack, add, caplog):
+    url = add()
+    assert [job.get(url).status_code for _ in range(12)] == [200] * 10 + [429] * 2
+    assert [job.get(f"{url}/fail").status_code for _ in range(2)] == [200, 429]
+    stack.now += timedelta(seconds=5)
+    assert (job.get(url).text, Heartbeat.objects.get().failure) == ("OK\n", "")
+    assert url not in caplog.text
+
+
+def test_only_editors_get_the_url_and_can_replace_it(stack, add, admin_client, client):
+    url, service, heartbeat = add(), stack.services["worker"].pk, Heartbeat.objects.get()
+    listed, form = f"/api/v1/services/{service}/heartbeats", f"/services/heartbeats/{heartbeat.pk}/edit/"
+    assert url in admin_client.get(form).text
+    client.force_login(factories.user(role="viewer"))
+    assert heartbeat.key not in client.get(listed).text + client.get(f"/services/{service}/").text
+    assert client.get(form).status_code == client.post(f"{listed}/{heartbeat.pk}/url").status_code == 403
+    client.force_login(factories.user("ben"))
+    Target.objects.update(team=Team.objects.create(name="other"))
+    assert client.get(form).status_code == client.get(listed).status_code == 404
+
+    new = admin_client.post(f"{listed}/{heartbeat.pk}/url").json()["url"]
+    assert (job.get(url).status_code, job.get(url).text, job.get(new).status_code) == (
+        404,
+        "Not Found\n",
+        200,
+    )
+    recorded = str(list(Entry.objects.filter(kind="heartbeat").values()))
+    assert "orders" in recorded
+    assert heartbeat.key not in recorded
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [
+        ("name", " "), ("name", "orders"), ("name", "x" * 61), ("schedule", "10"), ("schedule", "1s"),
+        ("schedule", "0 0 31 2 *"), ("schedule", "* * * * * *"), ("schedule", None), ("grace", "soon"),
+        ("grace", True), ("grace", -1), ("timezone", "Mars"), ("every", "1m"),
+    ],
+)  # fmt: skip
+def test_bad_settings_are_refused_at_their_field(add, key, value):
+    add()
+    assert [problem["where"] for problem in add(**{"name": "other", key: value}).json()["problems"]] == [key]
