@@ -23,11 +23,13 @@ environment, _ = Environment.objects.get_or_create(name="default")
 nodes = [line.split() for line in open(sys.argv[1])]
 targets = Target.objects.bulk_create(Target(name=f"web {i}", kind="http", environment=environment) for i in range(len(nodes)))
 Node.objects.bulk_create(
-    Node(target=target, name="web", address=address, **({"control": "process", "control_params": {"pid": int(*pid)}} if pid else {}))
+    Node(target=target, name="web", address=address, control="process", control_params={"pid": int(*pid)})
+    if pid else Node(target=target, name="web", address=address)
     for target, (address, *pid) in zip(targets, nodes)
 )
 """
 WARM_UP = 45.0  # seconds, in which both find the processes
+WRITE_INTERVAL = 180.0  # seconds between two writes of 2,000 services; the measured time must include one
 MAX_RATIO = 1.5
 
 
@@ -65,7 +67,7 @@ def compare(count: int, with_resources: int, seconds: float, folder: Path) -> bo
         time.sleep(WARM_UP)
         monitors = [parent.children()[0] for parent in parents]
         before = [_spent(monitor) for monitor in monitors]
-        time.sleep(seconds)
+        time.sleep(seconds := max(seconds, WRITE_INTERVAL))
         ours, theirs = (
             (_spent(monitor) - spent) / seconds for monitor, spent in zip(monitors, before, strict=True)
         )

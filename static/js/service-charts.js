@@ -1,4 +1,5 @@
 // The charts of a service or an incident. They share one time axis: a zoom loads all of them again for its range.
+// Pages list this script before Plotly, so that the data is fetched while Plotly is parsed.
 /* global Plotly */
 import { CONFIG, gridOf, showKey, styleOf } from './chart-parts.js'
 import { colors } from './colors.js'
@@ -60,7 +61,7 @@ class ServiceCharts {
       this.query = { period: target.dataset.period }
       this.load(null)
     })
-    for (const event of ['themechange', 'tabshown']) document.addEventListener(event, () => this.draw())
+    for (const event of ['DOMContentLoaded', 'themechange', 'tabshown']) document.addEventListener(event, () => this.draw())
     matchMedia('(max-width: 760px)').addEventListener('change', () => this.draw())
     setInterval(() => this._refresh(), 1000)
     this.leader = this._leader()
@@ -100,7 +101,7 @@ class ServiceCharts {
 
   draw() {
     const { data } = this
-    if (!data || !this.card.clientWidth) return
+    if (!data || !window.Plotly || !this.card.clientWidth) return
     const c = colors(TONES)
     const charts = [lag(data, c), data.has_response_time && responseTime(data, c), resource('cpu', data, c), resource('memory', data, c)].filter(Boolean)
     const boxes = charts.map((chart) => this._box(chart))

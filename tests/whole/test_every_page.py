@@ -38,8 +38,9 @@ NO_PAGES = {
     "assessments:reopen", "assessments:continue",
     "assessments:assign", "monitors:replace_heartbeat", "monitors:delete_heartbeat",
     # parts of pages
-    "searches:progress", "monitors:latency", "monitors:incident_charts", "changes", "targets:check", "experiments:draw", "experiments:preview",
+    "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "targets:links", "experiments:ways", "assessments:progress",
+    "monitors:incident_charts",
     "targets:calls", "targets:collisions", "assessments:watch", "experiments:start_summary", "runs:key_figures",
     # files, streams and words for machines
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",

@@ -76,9 +76,10 @@ def of_period(target: Target, period: str) -> Series:
     """Begins with the first data in the period."""
     now = timezone.now()
     start = now - PERIODS[period].length
-    for span in (HOUR, MINUTE):
-        if span == HOUR or _span_for(start) == MINUTE:
-            start = max(start, _first(target, span, start, now) or start)
+    hour = timedelta(hours=1)
+    first = _first(target, HOUR, start, start) or _first(target, HOUR, start, now) or start
+    if _span_for(start := max(start, first)) == MINUTE:
+        start = max(start, _first(target, MINUTE, start, min(start + hour, now)) or start)
     return of_range(target, start, now)
 
 
@@ -172,9 +173,8 @@ def _checks(
 
 def _slots(buckets: Q, width: int) -> dict[str, dict[int, _nodes.Slot]]:
     slots: dict[str, dict[int, _nodes.Slot]] = defaultdict(dict)
-    for _, node, at, slot in _nodes.read(buckets):
-        points, point = slots[node], int(at) // width * width
-        points[point] = points[point].merged(slot) if point in points else slot
+    for _, node, at, slot in _nodes.read(buckets, width):
+        slots[node][int(at)] = slot
     return slots
 
 

@@ -1,6 +1,7 @@
 """The figures of one node in a short time. A bucket stores them as {node: {second: [field, …]}}."""
 
 from collections.abc import Sequence
+from itertools import zip_longest
 from typing import Any, NamedTuple, TypeVar
 
 from apps.monitors.models import Bucket
@@ -25,15 +26,18 @@ class Slot(NamedTuple):
         """Cores, on average."""
         return round(self.millicores / self.cpu_samples / 1000, 4) if self.cpu_samples else None
 
-    def merged(self, other: "Slot") -> "Slot":
-        return Slot(
-            _highest(self.memory, other.memory),
-            self.millicores + other.millicores,
-            self.cpu_samples + other.cpu_samples,
-            _highest(self.lag, other.lag),
-            _highest(self.memory_limit, other.memory_limit),
-            _highest(self.cpu_limit, other.cpu_limit),
-            self.restarts + other.restarts,
+    @classmethod
+    def merged(cls, slots: Sequence[Sequence[Any]]) -> "Slot":
+        """One slot for the time of all these, which may be as they are stored."""
+        memory, millicores, cpu_samples, lag, memory_limit, cpu_limit, restarts = zip_longest(_EMPTY, *slots)
+        return cls(
+            _highest(memory),
+            _sum(millicores),
+            _sum(cpu_samples),
+            _highest(lag),
+            _highest(memory_limit),
+            _highest(cpu_limit),
+            _sum(restarts),
         )
 
     def stored(self) -> Sequence[Any]:
@@ -47,7 +51,9 @@ class Slot(NamedTuple):
 _EMPTY = Slot()
 
 
-def _highest(first: T | None, second: T | None) -> T | None:
-    if first is None or second is None:
-        return second if first is None else first
-    return max(first, second)
+def _highest(values: Sequence[T | None]) -> T | None:
+    return max([value for value in values if value is not None], default=None)
+
+
+def _sum(values: Sequence[int | None]) -> int:
+    return sum(filter(None, values))

@@ -1,6 +1,6 @@
 """Rolls the samples of nodes up into buckets of minutes and hours, and reads them again."""
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
@@ -16,6 +16,7 @@ from engine.json_object import Json
 
 RECENT = timedelta(minutes=5)  # for which a figure counts as current: samples may wait 3 min for the database
 DAY = timedelta(days=1)
+FOREVER = 2**40  # seconds, as the width of a single slot
 
 
 class NodeSample(NamedTuple):
@@ -47,30 +48,35 @@ def store(samples: Sequence[NodeSample]) -> None:
             buckets: dict[int, Json] = defaultdict(dict, stored.values_list("target_id", "nodes"))
             for key, node, at, slot in own:
                 slots, second = buckets[key].setdefault(node, {}), str(int(at - first) // width * width)
-                slots[second] = slot.merged(Slot(*slots.get(second, ()))).stored()
+                slots[second] = (
+                    Slot.merged([slot, slots[second]]).stored() if second in slots else slot.stored()
+                )
             values = [(key, span, start, nodes) for key, nodes in buckets.items()]
             rows.upsert(NodeBucket, ("target", "span", "start"), ("nodes",), values)
 
 
-def read(buckets: Q) -> Iterator[NodeSample]:
-    """The slots of these buckets, each at its start, the oldest first."""
-    found = NodeBucket.objects.filter(buckets).order_by("start").values_list("target_id", "start", "nodes")
-    for key, start, nodes in found:
-        first = start.timestamp()
+def read(buckets: Q, width: int) -> Iterator[NodeSample]:
+    """The slots of these buckets, merged into ones of `width` seconds. Those of each node come oldest first."""
+    groups: dict[tuple[int, str, int], list[Sequence[object]]] = defaultdict(list)
+    for key, start, nodes in NodeBucket.objects.filter(buckets).values_list("target_id", "start", "nodes"):
+        first = int(start.timestamp())
         for node, slots in nodes.items():
-            for second in sorted(slots, key=int):
-                yield NodeSample(key, node, first + int(second), Slot(*slots[second]))
+            for second, slot in slots.items():
+                groups[key, node, (first + int(second)) // width * width].append(slot)
+    return (NodeSample(*place, Slot.merged(groups[place])) for place in sorted(groups))
 
 
 def latest(keys: Collection[int] | None = None) -> dict[tuple[int, str], Figures]:
     """By service and node; of all services that the reader may see, without `keys`."""
     now, chosen = timezone.now(), Q() if keys is None else Q(target__in=keys)
-    restarts: Counter[tuple[int, str]] = Counter()
-    for key, node, _, slot in read(between(Bucket.Span.HOUR, now - DAY, now) & chosen):
-        if slot.memory is not None or slot.restarts:
-            restarts[key, node] += slot.restarts
-    figures = {node: Figures(restarts=number) for node, number in restarts.items()}
-    for key, node, _, slot in read(between(Bucket.Span.MINUTE, now - RECENT, now) & chosen):
+    figures = {
+        (key, node): Figures(restarts=slot.restarts)
+        for key, node, _, slot in read(between(Bucket.Span.HOUR, now - DAY, now) & chosen, FOREVER)
+        if slot.memory is not None or slot.restarts
+    }
+    for key, node, _, slot in read(
+        between(Bucket.Span.MINUTE, now - RECENT, now) & chosen, WIDTHS[Bucket.Span.MINUTE]
+    ):
         known = figures.get((key, node), Figures())
         if slot.memory is not None:
             known = known._replace(
