@@ -72,6 +72,15 @@ def _take(board: Board, page: Page) -> None:
     expect(page.locator(".finding .location").first).to_be_in_viewport()
     page.screenshot(path=IMAGES / "assessment.png", clip=_top(840))
     _verify_fix(board, page)
+    _service(board, page)
+
+
+def _service(board: Board, page: Page) -> None:
+    service = next(one for one in board.api("GET", "services")["services"] if one["name"] == "valkey demo")
+    page.goto(f"{board.url}/services/{service['id']}/")
+    expect(page.locator("[data-chart=memory] .scatterlayer path").first).to_be_attached()
+    bottom = page.locator("#charts").evaluate("card => card.getBoundingClientRect().bottom")
+    page.screenshot(path=IMAGES / "service.png", full_page=True, clip=_top(round(bottom) + 12))
 
 
 def _schedule(page: Page) -> None:

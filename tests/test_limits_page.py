@@ -128,6 +128,20 @@ def limits() -> dict[str, list[float]]:
             value(f"{formats}.ssh_config.MAX_HOSTS"),
         ],
         "[calls]": [value("engine.run._call_sweep.tracing.MAX_CALLS")],
+        "heartbeats": [
+            value("apps.monitors._heartbeats.changes.MAX_PER_SERVICE"),
+            *(
+                seconds / unit
+                for name in ("INTERVALS", "GRACES")
+                for seconds, unit in zip(
+                    value(f"apps.monitors._heartbeats.changes.{name}"), (1, 86400), strict=True
+                )
+            ),
+        ],
+        "charts of a service": [
+            value(f"apps.monitors._charts.{name}")
+            for name in ("series.MAX_NODES", "marks.MAX_RUNS", "marks.MAX_CHANGES")
+        ],
         "commands of a probe": [value("engine.probes.command.MAX_RUNNING")],
         "output of a `load`": [
             value("engine.run.load_command.MAX_LINES"),

@@ -10,11 +10,13 @@ from functools import partial
 
 from django.utils import timezone
 
+from apps import rights
 from apps.monitors._nodes.slots import Slot
 from apps.monitors._nodes.storage import NodeSample
 from apps.monitors.incidents import ServiceCheck
+from engine import drivers
 from engine.drivers._resources import Meter, Sample
-from engine.errors import EngineError
+from engine.errors import BadInput, EngineError
 from engine.inspection import Health
 from engine.target import Node, Target
 
@@ -95,9 +97,11 @@ class Sampler:
 
     def _ask(self, watched: _Watched) -> None:
         try:
+            if watched.node.control != "process":  # which logs in nowhere, and runs no program for a sample
+                rights.refuse_unlisted(drivers.privileges_of(watched.node, "driver"))
             sample = watched.meter.sample(watched.node)
         except Exception as error:  # a defect in one driver must not stop the samples of the others
-            if not isinstance(error, EngineError):
+            if not isinstance(error, BadInput | EngineError):
                 log.warning("Can't read the resources of %s: %r", watched.node.name, error)
             watched.due, watched.retry = time.monotonic() + watched.retry, min(2 * watched.retry, MAX_RETRY)
             return
