@@ -21,7 +21,9 @@ from apps.targets.models import Environment, Node, Target
 call_command("migrate", verbosity=0)
 environment, _ = Environment.objects.get_or_create(name="default")
 nodes = [line.split() for line in open(sys.argv[1])]
-targets = Target.objects.bulk_create(Target(name=f"web {i}", kind="http", environment=environment) for i in range(len(nodes)))
+targets = Target.objects.bulk_create(
+    Target(name=f"web {i}", kind="http", environment=environment, collects_logs=False) for i in range(len(nodes))
+)
 Node.objects.bulk_create(
     Node(target=target, name="web", address=address, control="process", control_params={"pid": int(*pid)})
     if pid else Node(target=target, name="web", address=address)

@@ -92,7 +92,7 @@ def scrape(port: int, count: int) -> None:
 
 
 def fill(count: int) -> None:
-    """Registers the services in the board's database."""
+    """Registers the services in the board's database. They share one process, so they have no logs of their own."""
     from django.core.management import call_command
 
     from apps.targets.models import Environment, Node, Target
@@ -100,7 +100,9 @@ def fill(count: int) -> None:
     call_command("migrate", verbosity=0)
     environment, _ = Environment.objects.get_or_create(name="default")
     targets = Target.objects.bulk_create(
-        Target(name=f"web {i}", kind="http", environment=environment, look_every=INTERVAL)
+        Target(
+            name=f"web {i}", kind="http", environment=environment, look_every=INTERVAL, collects_logs=False
+        )
         for i in range(count)
     )
     Node.objects.bulk_create(

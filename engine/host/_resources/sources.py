@@ -7,11 +7,12 @@ from pathlib import Path
 
 from engine.errors import EngineError
 from engine.host import group_limits, hierarchies, processes
-from engine.host._processes.lineage import read
 from engine.host._resources.counters import Counters, Source
 
 PAGE = os.sysconf("SC_PAGE_SIZE")
-STATE, TIMES, STARTED = 0, slice(11, 15), 19  # in /proc/PID/stat, after the name
+MAX_READ = 2**14  # bytes
+LISTS_CHILDREN = Path("/proc/thread-self/children").exists()
+STATE, TIMES, THREADS, STARTED = 0, slice(11, 15), 17, 19  # in /proc/PID/stat, after the name
 
 
 def of_processes(pids: Sequence[int]) -> Source:
@@ -39,11 +40,11 @@ class _Family:
         self._groups: list[str] = []  # that hold only this family
 
     def read(self) -> Counters | None:
-        if not _is_running(self.main):
+        stats = _tree([self.main, *self._others])
+        if self.main["pid"] not in stats:
             return None
-        roots = [self.main["pid"], *(one["pid"] for one in self._others if _is_running(one))]
-        pids = {pid for root in roots for pid in (root, *processes.descendants(root))}
-        ticks = sum(int(number) for pid in pids for number in _stat(pid)[TIMES])  # with ended children
+        pids = set(stats)
+        ticks = sum(int(number) for stat in stats.values() for number in stat[TIMES])  # with ended children
         memory = _memory(pids)
         cpu_limit, memory_limit = self._limits(pids, memory)
         cpu_time = ticks / processes.TICKS_PER_SECOND
@@ -51,7 +52,7 @@ class _Family:
 
     def _limits(self, pids: set[int], memory: int) -> tuple[float | None, int | None]:
         """The limit of a group that also holds other programs, such as a login session, is not the node's."""
-        if (membership := read(self.main["pid"], "cgroup")) != self._membership:
+        if (membership := _read(self.main["pid"], "cgroup")) != self._membership:
             self._membership = membership
             self._groups = [group for group in _groups_of(self.main["pid"]) if _holds_only(group, pids)]
         if not self._groups or (usage := group_limits.usage(self._groups)) is None:
@@ -77,7 +78,10 @@ class _Group:
 
     def read(self) -> Counters | None:
         family = self._family
-        if not _is_running(family.main) or (usage := group_limits.usage(self._groups)) is None:
+        if (
+            not _is_running(family.main, _stat(family.main["pid"]))
+            or (usage := group_limits.usage(self._groups)) is None
+        ):
             return None
         stat = _table(self._memory / "memory.stat")
         memory = max(usage.used - stat.get("total_inactive_file", stat.get("inactive_file", 0)), 0)
@@ -88,12 +92,50 @@ class _Group:
         return Counters(family.life, cpu_time, memory, usage.cpu, usage.memory, restarts=family.restarts)
 
 
+def _read(pid: int, name: str) -> bytes:
+    """Empty if the process has ended. It makes few system calls: after each, this thread waits for Python's lock."""
+    try:
+        file = os.open(f"/proc/{pid}/{name}", os.O_RDONLY)
+    except OSError:
+        return b""
+    try:
+        content = os.read(file, MAX_READ)
+        while len(content) > PAGE // 2 and (
+            more := os.read(file, MAX_READ)
+        ):  # the kernel returns a page at a time
+            content += more
+        return content
+    except OSError:
+        return b""
+    finally:
+        os.close(file)
+
+
 def _stat(pid: int) -> list[bytes]:
-    return read(pid, "stat").rpartition(b")")[2].split()
+    return _read(pid, "stat").rpartition(b")")[2].split()
 
 
-def _is_running(process: processes.Identity) -> bool:
-    stat = _stat(process["pid"])
+def _tree(roots: Sequence[processes.Identity]) -> dict[int, list[bytes]]:
+    """The `_stat` of the roots that still run, and of their descendants."""
+    stats = {root["pid"]: stat for root in roots if _is_running(root, stat := _stat(root["pid"]))}
+    pending = list(stats)
+    while pending:
+        pid = pending.pop()
+        for child in _children(pid, int(stats[pid][THREADS])):
+            if child not in stats and (stat := _stat(child)):
+                stats[child] = stat
+                pending.append(child)
+    return stats
+
+
+def _children(pid: int, threads: int) -> list[int]:
+    """Most processes have one thread, and listing it would cost as much as the rest of a reading."""
+    if threads > 1 or not LISTS_CHILDREN:
+        return processes.children(pid)
+    return [int(child) for child in _read(pid, f"task/{pid}/children").split()]
+
+
+def _is_running(process: processes.Identity, stat: list[bytes]) -> bool:
     return bool(stat) and stat[STATE] not in b"ZX" and int(stat[STARTED]) == process["started"]
 
 
@@ -101,7 +143,7 @@ def _memory(pids: set[int]) -> int:
     """Resident bytes. Libraries and shared memory count once, since all workers of a server map the same."""
     private, most_shared = 0, 0
     for pid in pids:
-        if pages := read(pid, "statm").split():
+        if pages := _read(pid, "statm").split():
             resident, shared = int(pages[1]), int(pages[2])
             private, most_shared = private + resident - shared, max(most_shared, shared)
     return (private + most_shared) * PAGE
