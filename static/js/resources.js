@@ -40,7 +40,7 @@ export function resourceTraces(figure, nodes, c) {
 
 /** An idle node must not fill the chart with its noise. */
 export const resourceAxis = (figure) => ({
-  rangemode: 'tozero', nticks: 4, tickformat: ',', ticksuffix: RESOURCES[figure].suffix, autorangeoptions: { include: [RESOURCES[figure].least] },
+  rangemode: 'tozero', nticks: 4, tickmode: 'auto', tickformat: ',', ticksuffix: RESOURCES[figure].suffix, autorangeoptions: { include: [RESOURCES[figure].least] },
 })
 
 /** `No data for n2 and n3`; empty if all nodes have data. */

@@ -9,7 +9,12 @@ import { tellTimes } from './times.js'
 
 const TONES = [...IDENTITIES, 'ink', 'muted', 'line', 'panel', 'amber', 'red', 'violet', 'violet-tint']
 const REFRESH = { least: 5, most: 30, ofLongPeriods: 300 } // seconds
-const MARGIN = 76 // px before the time axis, as in services.css
+const MARGIN = 76 // px before the time axis, as in service-charts.css
+const TICKS = [ // by the ms between two ticks
+  { dtickrange: [null, 59_999], value: '%H:%M:%S' },
+  { dtickrange: [60_000, 86_399_999], value: '%H:%M' },
+  { dtickrange: [86_400_000, null], value: '%-d %b' },
+]
 
 const date = (at) => new Date(at * 1000)
 const points = (pairs, factor = 1) => ({ x: pairs.map(([at]) => date(at)), y: pairs.map(([, value]) => (value === null ? null : value * factor)) })
@@ -146,11 +151,11 @@ class ServiceCharts {
     const compact = innerWidth <= 760
     const began = incident && date(incident)
     return {
-      ...styleOf(c), hovermode: 'x unified', dragmode: compact ? false : 'zoom', margin: { l: MARGIN, r: 0, t: 8, b: 34, autoexpand: false },
-      xaxis: { ...gridOf(c), type: 'date', range: [date(start), date(end)], fixedrange: compact, showgrid: false, nticks: compact ? 4 : 7, hoverformat: '%-d %b, %H:%M:%S' },
+      ...styleOf(c), hovermode: 'x unified', dragmode: compact ? false : 'zoom', margin: { l: MARGIN, r: 0, t: 8, b: 22, autoexpand: false },
+      xaxis: { ...gridOf(c), type: 'date', range: [date(start), date(end)], fixedrange: compact, showgrid: false, nticks: compact ? 4 : 7, tickformatstops: TICKS, hoverformat: '%-d %b, %H:%M:%S' },
       // The bands are on the first vertical axis, so that the lines cover them.
       yaxis: { range: [0, 1], visible: false, fixedrange: true },
-      yaxis2: { ...gridOf(c), fixedrange: true, overlaying: 'y', side: 'left', ...yaxis },
+      yaxis2: { ...gridOf(c), fixedrange: true, overlaying: 'y', side: 'left', tickmode: 'auto', ...yaxis },
       shapes: began ? [{
         type: 'line', xref: 'x', yref: 'paper', x0: began, x1: began, y0: 0, y1: 1, line: { color: c.red, width: 1.4, dash: 'dot' },
       }] : [],

@@ -30,6 +30,7 @@ WIDTHS = (
     43200,
     86400,
 )  # seconds that a point may stand for
+UNWRITTEN = 180.0  # seconds for which the latest checks may not be in a bucket yet
 GAP = 2.5  # intervals without a value that interrupt a line
 BEFORE, DURING, AFTER = timedelta(minutes=15), timedelta(minutes=30), timedelta(minutes=3)  # of an incident
 
@@ -114,6 +115,8 @@ def of_range(target: Target, start: datetime, end: datetime, span: int | None = 
     width = next((width for width in WIDTHS if width >= shortest), WIDTHS[-1])
     buckets = _overlapping(target, span, start, end)
     histograms, checked = _checks(buckets, max(width, span), span + target.look_every)
+    if checked and not target.paused and timezone.now().timestamp() - checked[-1][1] < UNWRITTEN:
+        checked[-1] = checked[-1][0], max(checked[-1][1], end.timestamp())
     whole: Counter[int] = Counter()
     for histogram in histograms.values():
         whole.update(histogram)

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from apps.monitors._problems import Problem
 from engine.inspection import NodeCheck
-from engine.text import join, seconds
+from engine.text import join, limit
 
 ELECTION = (
     30.0  # seconds without a single leader that are normal; Sentinel demotes a primary after about 10 s
@@ -59,7 +59,7 @@ def findings(
                 max_lag,
             )
         elif "lag" in node and (delay != 0 if part in ongoing else (delay or 0) > max_lag):
-            text = f"{name} is more than {seconds(max_lag)} behind the leader."
+            text = f"{name} stays behind the leader (limit {limit(max_lag, 'duration')})."
             yield Problem(part, name, "behind the leader", text, now - (delay or 0)), 0.0
 
 

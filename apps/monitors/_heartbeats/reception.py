@@ -18,7 +18,7 @@ def excuse(heartbeats: QuerySet[Heartbeat], start: datetime, end: datetime) -> N
     """Those whose call may have been lost in this time are expected as if they had called at its end."""
     for heartbeat in heartbeats.filter(late_at__gte=start, excusable_from__lte=end):
         deadline = schedule.deadline(heartbeat, end)
-        if deadline["late_at"] > heartbeat.late_at:
+        if heartbeat.late_at and deadline["late_at"] > heartbeat.late_at:
             Heartbeat.objects.filter(pk=heartbeat.pk, late_at=heartbeat.late_at).update(**deadline)
 
 
@@ -53,7 +53,7 @@ class Reception:
 def _silences() -> dict[tuple[str, int], float]:
     """The seconds since each living web process was heard. Without Redis, the web is assumed to work."""
     try:
-        if settings.REDIS_URL:
+        if settings.REDIS_URL:  # type: ignore[misc]  # unknown to the stubs
             alive = (one for one in presence.processes() if one.kind == "web" and one.alive)
             return {(one.host, one.pid): one.silent for one in alive}
     except redis.RedisError:

@@ -187,7 +187,8 @@ class Details(Summary):
                 kind, top, height = BARS[state]
                 paths = strips[part].paths if part in strips else {}
                 paths[kind] = f"{paths.get(kind, '')}M{left:.1f} {top}H{right:.1f}v{height}H{left:.1f}z"
-                strips[part] = Strip(part, State(state).label, paths)
+                is_problem = part in (self.incident.problems or ())  # which has a state only while it lasts
+                strips[part] = Strip(part, "" if is_problem else State(state).label, paths)
         return sorted(strips.values(), key=lambda strip: strip.name)
 
     @cached_property

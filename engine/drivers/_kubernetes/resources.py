@@ -43,7 +43,8 @@ def _named(entries: list[Object], name: str) -> Object:
 
 
 def _quantity(values: Object, key: str) -> float | None:
-    from kubernetes.utils.quantity import parse_quantity  # only hosts that reach a cluster have the package
+    # Only hosts that reach a cluster have the package.
+    from kubernetes.utils.quantity import parse_quantity  # type: ignore[import-untyped]  # it has no stubs
 
     with suppress(KeyError, ValueError):
         return float(parse_quantity(values[key]))
