@@ -148,7 +148,7 @@ class Veil:
         result |= {key: stored[key] for key in ("name",) if key in stored}
         if "measurements" in stored:
             result["measurements"] = {
-                name: [self._measurement(row) for row in rows if isinstance(row, dict) and "service" in row]
+                name: [self._measurement(row) for row in rows if self._shows_row(name, row)]
                 for name, rows in stored["measurements"].items()
                 if isinstance(rows, list)
             }
@@ -171,6 +171,12 @@ class Veil:
                 load[key] = quoted_bodies.status_only(load.get(key, ""))
             for rejection in load.get("rejections", ()):
                 rejection["error"] = quoted_bodies.status_only(rejection["error"])
+
+    def _shows_row(self, collector: str, row: object) -> bool:
+        """The resources of a hidden service are its team's, as they are between runs."""
+        if not isinstance(row, dict) or "service" not in row:
+            return False
+        return collector != "resources" or row["service"] not in self.names
 
     def _measurement(self, row: Json) -> Json:
         """A collector may record any text, so the row of a hidden service keeps only its numbers."""

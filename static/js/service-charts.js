@@ -28,7 +28,8 @@ function nodesOf({ nodes }, figure, c) {
 
 function responseTime(data, c) {
   const lines = [['Median', data.medians, data.median, c.blue], ['p99', data.p99s, data.p99, c.amber]]
-  const traces = data.median ? lines.map(([name, pairs, whole, color]) => ({ ...line(points(pairs, 1000), name, color, '%{y:,.2f} ms'), key: `${name} ${seconds(whole)}` })) : []
+  const centered = (pairs) => pairs.map(([at, value]) => [Math.min(at + Math.max(data.width, 60) / 2, data.end), value])
+  const traces = data.median ? lines.map(([name, pairs, whole, color]) => ({ ...line(points(centered(pairs), 1000), name, color, '%{y:,.2f} ms'), key: `${name} ${seconds(whole)}` })) : []
   return { name: 'latency', title: 'Response time', subtitle: 'of checks', traces, note: traces.length ? '' : 'No data', yaxis: { rangemode: 'tozero', nticks: 4, ticksuffix: ' ms' } }
 }
 

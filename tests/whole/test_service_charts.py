@@ -2,10 +2,14 @@
 
 import re
 import subprocess
+from contextlib import suppress
+from functools import partial
 
 import pytest
-from playwright.sync_api import expect
+from playwright.sync_api import Error, expect
 
+from tests.support.harness.deadline import until
+from tests.whole.appearance import photograph
 from tests.whole.conftest import log_in
 
 pytestmark = pytest.mark.browser
@@ -48,6 +52,51 @@ def test_charts_show_a_process_and_a_failed_job_opens_an_incident(page, board, s
         page.reload()
         page.get_by_role("link", name=re.compile("backup.* has been failing")).click()
         expect(page.locator("[data-chart=memory] .chart-key")).to_contain_text("web1")
+    finally:
+        page.goto("about:blank")
+        board.api("POST", f"services/{service['id']}/monitoring", {"paused": True})
+
+
+def test_a_run_charts_a_restart_and_is_marked_on_the_service(page, board, server):
+    port = int(server.address.rpartition(":")[2])
+    nodes = [{"name": "web1", "address": server.address, "driver": {"process": {"port": port}}}]
+    service = board.api("POST", "services", {"name": "killed", "kind": "http", "nodes": nodes})
+    experiment = {
+        "name": "Kill web1",
+        "target": "killed",
+        "steady_state": [{"probe": "http", "every": "200ms", "tolerance": {"availability": ">= 1%"}}],
+        "baseline": "6s",
+        "faults": [{"at": "0s", "for": "2s", "kill": {"nodes": "all"}}],
+        "recovery": {"timeout": "60s", "stable": "6s"},
+    }
+    try:
+        log_in(page, board)
+        run = board.api("POST", f"experiments/{board.api('POST', 'experiments', experiment)['id']}/start")
+        page.goto(f"{board.url}/runs/{run['id']}/#charts")
+        page.set_viewport_size({"width": 1440, "height": 2400})  # only charts in the window are drawn
+        expect(page.locator("[data-chart=cpu] .chart-key")).to_have_text("web1")
+        expect(page.get_by_role("button", name="Run again")).to_be_visible()
+        page.get_by_role("tab", name="Charts").click()
+        memory = page.locator("[data-chart=memory]")
+        expect(memory.locator(".chart-key")).to_have_text("web1▲Restart")
+        assert all(size < 100 for size in memory.locator(".chart").evaluate(TRACE, "web1"))
+        photograph(page, "resources of a run")
+        assert "Memory over time, in MiB" in board.client.get(f"/api/v1/runs/{run['id']}/report/html").text
+
+        page.goto(f"{board.url}/services/{service['id']}/")
+        chart = page.locator("[data-chart=memory]")
+        expect(chart.locator(".chart-key")).to_have_text("web1▲Restart")
+        photograph(page, "a run on a service")
+        # Plotly's layer for dragging covers the sign. A refresh of the charts may swallow a click.
+        sign = chart.locator(".point.plotly-customdata").first
+        click = partial(sign.click, force=True, position={"x": 5, "y": 8}, delay=100, timeout=2000)
+
+        def has_opened_run():
+            with suppress(Error):
+                click()
+            return f"/runs/{run['id']}/" in page.url
+
+        until(has_opened_run)
     finally:
         page.goto("about:blank")
         board.api("POST", f"services/{service['id']}/monitoring", {"paused": True})

@@ -10,6 +10,8 @@ from apps.monitors import _charts, _nodes
 from apps.monitors._charts import marks
 from apps.monitors._nodes import NodeSample, Slot
 from apps.monitors.models import Bucket, Incident, NodeBucket
+from apps.runs import veil
+from apps.runs._public import PublicVeil
 from apps.runs.models import Run
 from apps.targets.models import Target
 from tests.support.harness.deadline import until
@@ -111,3 +113,23 @@ def test_the_monitor_samples_a_real_process(stack):
         until(lambda: stack.recorder.sampler.collect() or stack.recorder.sampler.samples)
     stack.recorder.write()
     assert 0 < _nodes.latest([worker.pk])[worker.pk, "worker1"].memory < 2**24
+
+
+def test_a_run_hides_the_resources_of_another_teams_service(stack, monkeypatch):
+    monkeypatch.setattr(veil, "is_hidden", lambda key, team: True)
+    involved = [
+        {
+            "key": key,
+            "team": key,
+            "name": name,
+            "nodes": [f"{name}1"],
+            "addresses": [],
+            "probes": [],
+            "requests": [],
+        }
+        for key, name in ((1, "shop"), (2, "wiki"))
+    ]
+    rows = [{"service": name, "node": f"{name}1", "memory": 5} for name in ("shop", "wiki")]
+    for reader in (veil.Veil(involved), PublicVeil(involved)):
+        assert reader.event("interval", {"probes": {}, "resources": rows})["resources"] == rows[:1]
+        assert len(reader.result({"measurements": {"resources": rows}})["measurements"]["resources"]) == 1

@@ -81,7 +81,7 @@ def test_a_node_without_a_driver_has_no_sample():
 
 def test_a_pod_has_figures_only_with_a_metrics_api(server, cluster, params, monkeypatch):
     pod, meter, own = (
-        cluster.get("pods", "shop", "db-0"),
+        cluster.objects["pods", "shop", "db-0"],
         Meter(),
         node("kubernetes", pod="db-0", container="main", **params),
     )
