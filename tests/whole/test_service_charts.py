@@ -36,7 +36,7 @@ def test_charts_show_a_process_and_a_failed_job_opens_an_incident(page, board, s
         )
 
         page.get_by_role("link", name="charted").click()
-        expect(page.locator("#problem")).to_have_text("Heartbeat <b>backup</b> reported exit status 3.")
+        expect(page.locator("#problem")).to_have_text("Heartbeat “<b>backup</b>” reported exit status 3.")
         memory = page.locator("[data-chart=memory]")
         expect(memory.locator(".chart-key")).to_have_text("web1No data for web2")
         assert 5 < memory.locator(".chart").evaluate(TRACE, "web1")[-1] < 100  # MiB

@@ -31,22 +31,22 @@ class Reception:
     """Only the monitor that holds the `Watcher` has one."""
 
     def __init__(self) -> None:
-        self._servers: set[tuple[str, int]] = set()  # the web processes at the last confirmation
+        self._since: dict[tuple[str, int], datetime] = {}  # from when each web process is known to have run
 
     def confirm(self, before: datetime | None, now: datetime) -> datetime | None:
         """Returns the new `confirmed_until`. It is the last sign of life of a web process, which may have died since."""
-        silences = _silences()
-        lasting = [silence for server, silence in silences.items() if server in self._servers]
-        if not silences:
+        heard = {server: now - timedelta(seconds=silence) for server, silence in _silences().items()}
+        self._since = {server: min(self._since.get(server, at), at) for server, at in heard.items()}
+        if not heard:
             return before
-        until = now - timedelta(seconds=min(lasting or silences.values()))
+        lasting = [at for server, at in heard.items() if before and self._since[server] <= before]
+        until = max(lasting or heard.values())
         if before and until <= before <= now:
             return before
         with transaction.atomic():
             if before and (not lasting or until - before > MAX_GAP):
                 excuse(Heartbeat.objects.all(), before, now)
             Watcher.objects.update(receiving_until=until)
-        self._servers = set(silences)
         return until
 
 

@@ -46,10 +46,9 @@ def _problem(heartbeat: Heartbeat) -> Problem:
     assert heartbeat.called_at
     assert heartbeat.late_at
     part, is_worker = f"Heartbeat {heartbeat.name}", heartbeat.target.kind == WORKER
+    subject = f"Heartbeat “{heartbeat.name}”"
     if heartbeat.failure:
-        text = f"{part} reported {heartbeat.failure}."
-        return Problem(part, part, "failing", text, heartbeat.called_at.timestamp(), is_worker)
-    text = (
-        f"{part} is late. Its last call was at {heartbeat.called_at.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC."
-    )
-    return Problem(part, part, "late", text, heartbeat.late_at.timestamp(), is_worker)
+        text = f"{subject} reported {heartbeat.failure}."
+        return Problem(part, subject, "failing", text, heartbeat.called_at.timestamp(), is_worker)
+    text = f"{subject} is late. Its last call was at {heartbeat.called_at.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC."
+    return Problem(part, subject, "late", text, heartbeat.late_at.timestamp(), is_worker)

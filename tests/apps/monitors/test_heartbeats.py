@@ -53,7 +53,7 @@ def test_a_late_call_opens_an_incident_and_the_next_one_closes_it(stack, add, ad
     assert not Incident.objects.exists()
     wait(stack, 20)
     assert (summary().headline, summary().incident.status) == (
-        f"Heartbeat orders of {service} has been late for 20 s",
+        f"Heartbeat “orders” of {service} has been late for 20 s",
         status,
     )
     assert 'pill warn">Late' in admin_client.get(f"/services/{stack.services[service].pk}/").text
@@ -71,7 +71,7 @@ def test_a_late_call_opens_an_incident_and_the_next_one_closes_it(stack, add, ad
 def test_a_reported_failure_opens_an_incident(stack, add, suffix, words):
     job.get(add() + suffix)
     wait(stack, 15)
-    assert summary().error == f"Heartbeat orders reported {words}."
+    assert summary().error == f"Heartbeat “orders” reported {words}."
 
 
 def test_an_incident_about_a_heartbeat_hides_no_failing_node(stack, add):
@@ -94,7 +94,10 @@ def stop_the_web(stack, monkeypatch):
 
 
 def restart_the_web(stack, monkeypatch):
-    wait(stack, 5)
+    """A killed process counts as alive for 15 s, beside its replacement."""
+    for silence in (5.0, 10.0, 14.9):
+        monkeypatch.setattr(reception, "_silences", lambda at=silence: {("", 0): at, ("another", 2): 0.0})
+        wait(stack, 5)
     monkeypatch.setattr(reception, "_silences", lambda: {("another", 2): 0.0})
 
 
