@@ -50,10 +50,6 @@ class Heartbeats(Schema):
     heartbeats: list[HeartbeatInfo]
 
 
-def _find(pk: int, heartbeat: int) -> Heartbeat:
-    return get_object_or_404(Heartbeat, pk=heartbeat, target=get_object_or_404(Target, pk=pk))
-
-
 @router.get("/{int:pk}/heartbeats", response=Heartbeats, summary="List the heartbeats of a service")
 def index(request: HttpRequest, pk: int) -> Any:
     return {"heartbeats": get_object_or_404(Target, pk=pk).heartbeats.all()}
@@ -70,26 +66,26 @@ def create(request: HttpRequest, pk: int) -> Any:
 
 
 @router.put(
-    "/{int:pk}/heartbeats/{int:heartbeat}",
+    "/heartbeats/{int:pk}",
     response=HeartbeatInfo,
     summary="Change a heartbeat; missing fields keep their value",
     openapi_extra=request_schema(PROPERTIES, []),
 )
-def update(request: HttpRequest, pk: int, heartbeat: int) -> Any:
-    return _heartbeats.save(_find(pk, heartbeat), body(request))
+def update(request: HttpRequest, pk: int) -> Any:
+    return _heartbeats.save(get_object_or_404(Heartbeat, pk=pk), body(request))
 
 
 @router.post(
-    "/{int:pk}/heartbeats/{int:heartbeat}/url",
+    "/heartbeats/{int:pk}/url",
     response=HeartbeatWithUrl,
     summary="Replace the URL of a heartbeat",
 )
-def replace(request: HttpRequest, pk: int, heartbeat: int) -> Any:
-    _heartbeats.replace_key(row := _find(pk, heartbeat))
+def replace(request: HttpRequest, pk: int) -> Any:
+    _heartbeats.replace_key(row := get_object_or_404(Heartbeat, pk=pk))
     return row
 
 
-@router.delete("/{int:pk}/heartbeats/{int:heartbeat}", response={204: None}, summary="Delete a heartbeat")
-def delete(request: HttpRequest, pk: int, heartbeat: int) -> Any:
-    _find(pk, heartbeat).delete()
+@router.delete("/heartbeats/{int:pk}", response={204: None}, summary="Delete a heartbeat")
+def delete(request: HttpRequest, pk: int) -> Any:
+    get_object_or_404(Heartbeat, pk=pk).delete()
     return Status(204, None)

@@ -40,6 +40,7 @@ OPEN = {
     "/healthz",
     "/readyz",
     "/hurt/x",  # leads to the address of today, which asks who calls
+    "/heartbeat/x",
     "/shared/x/",
     "/shared/x/x",
     "/shared/overview/x/",
@@ -48,6 +49,7 @@ OPEN = {
     "/status/x/wall/",
     f"{API}openapi.json",
 }
+BY_REGEX = {"moved": "/hurt/x", "heartbeat": "/heartbeat/x"}
 OPERATES = {  # changes that operators make
     "/experiments/700000/start/", "/runs/700000/abort/", "/runs/700000/note/", "/runs/700000/extend/", "/halt/", "/halt/resume/",
     "/faults/x/heal/", "/faults/x/acknowledge/", "/services/incidents/700000/answer/", "/runs/approvals/700000/",
@@ -100,7 +102,11 @@ Call = tuple[str, str]  # method and path
 
 def pages(patterns: list[Any], before: str = "/") -> Iterator[Call]:
     for pattern in patterns:
-        path = "/hurt/x" if isinstance(pattern.pattern, RegexPattern) else before + str(pattern.pattern)
+        path = (
+            BY_REGEX[pattern.name]
+            if isinstance(pattern.pattern, RegexPattern)
+            else before + str(pattern.pattern)
+        )
         if not isinstance(pattern, URLPattern):
             yield from pages(pattern.url_patterns, path)
         elif not path.startswith(API):
@@ -219,7 +225,7 @@ def test_a_session_changes_nothing_for_another_site() -> None:
     )
     calls = [call for call in (*pages(get_resolver().url_patterns), *api_calls()) if call[0] != "GET"]
     passed = [f"{method} {path}" for method, path in calls if client.generic(method, path).status_code != 403]
-    assert passed == []
+    assert passed == ["POST /heartbeat/x"]  # its URL is the secret, and it uses no session
 
 
 @pytest.mark.django_db

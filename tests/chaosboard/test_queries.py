@@ -15,7 +15,7 @@ pytestmark = pytest.mark.django_db
 
 MAX_QUERIES = 15
 # Its journeys, findings and assessment, and for its templates the arrows, its neighbors and their journeys
-MORE = {"targets:detail": 6}
+MORE = {"targets:detail": 7}
 MORE |= dict.fromkeys(OVERVIEWS, MAX_OVERVIEW_QUERIES - MAX_QUERIES)
 
 

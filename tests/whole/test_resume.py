@@ -25,7 +25,7 @@ def kill(board: Board, part: str) -> None:
 
 DRAWN = """() => ({
   log: [...document.querySelectorAll('#events li')].map((row) => [row.dataset.n, row.textContent]),
-  traces: Object.fromEntries([...document.querySelectorAll('#chart-list .chart')].map((chart) => [chart.id, chart.data.filter(
+  traces: Object.fromEntries([...document.querySelectorAll('#chart-list .chart')].map((chart) => [chart.id, chart.data?.filter(
     (trace) => trace.yaxis === 'y2').map(  // without the fault windows, which the report takes from the analysis
     ({ name, x, y, z, base, text, customdata }) => JSON.stringify({ name, x, y, z, base, text, customdata }))])),
 })"""

@@ -41,8 +41,10 @@ def visible_services(now: datetime) -> dict[int, Service]:
     for key, is_up, is_failing in Node.objects.order_by().values_list("target", "up", "failing"):
         nodes[key].append((is_up, is_failing))
     services, stale = {}, _stale(now)
-    rows = Target.objects.values_list("pk", "name", "kind", "paused", "maintenance_until", "entry_error")
-    for key, name, kind, is_paused, maintenance_until, entry_error in rows:
+    rows = Target.objects.values_list(
+        "pk", "name", "kind", "paused", "maintenance_until", "entry_error", "problem"
+    )
+    for key, name, kind, is_paused, maintenance_until, entry_error, problem in rows:
         checks = {is_up for is_up, _ in nodes[key]}
         if is_paused:
             state = PAUSED
@@ -51,7 +53,7 @@ def visible_services(now: datetime) -> dict[int, Service]:
         elif not checks or None in checks or key in stale:
             state = UNCHECKED
         else:
-            state = UNHEALTHY if entry_error or False in checks else UP
+            state = UNHEALTHY if entry_error or problem or False in checks else UP
         services[key] = Service(key, name, kind, state, nodes[key])
     return services
 

@@ -21,7 +21,7 @@ class Counters:
 
 
 class Source(NamedTuple):
-    """`read` returns None when the node has ended, and may raise EngineError. The driver then finds a new source."""
+    """`read` may raise EngineError. It returns None when the driver must find a new source, as after an exit."""
 
     read: Callable[[], Counters | None]
     pause: float = 0.0  # seconds between two readings, at least; only a source that never waits has none

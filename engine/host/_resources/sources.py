@@ -1,6 +1,7 @@
 """The sources on this host. They only read files of the kernel, so a reading takes no question to a manager."""
 
 import os
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -10,6 +11,9 @@ from engine.host import group_limits, hierarchies, processes
 from engine.host._resources.counters import Counters, Source
 
 PAGE = os.sysconf("SC_PAGE_SIZE")
+MAX_AGE = (
+    30.0  # seconds after which the driver lists several processes again, since their manager replaces them
+)
 MAX_READ = 2**14  # bytes
 LISTS_CHILDREN = Path("/proc/thread-self/children").exists()
 STATE, TIMES, THREADS, STARTED = 0, slice(11, 15), 17, 19  # in /proc/PID/stat, after the name
@@ -36,12 +40,13 @@ class _Family:
         self._others = [
             {"pid": pid, "started": int(stat[STARTED])} for pid in pids[1:] if (stat := _stat(pid))
         ]
+        self._expires = time.monotonic() + MAX_AGE
         self._membership = b""
         self._groups: list[str] = []  # that hold only this family
 
     def read(self) -> Counters | None:
         stats = _tree([self.main, *self._others])
-        if self.main["pid"] not in stats:
+        if self.main["pid"] not in stats or (self._others and time.monotonic() > self._expires):
             return None
         pids = set(stats)
         ticks = sum(int(number) for stat in stats.values() for number in stat[TIMES])  # with ended children

@@ -154,12 +154,16 @@ def test_only_editors_get_the_url_and_can_replace_it(stack, add, admin_client, c
     assert url in admin_client.get(form).text
     client.force_login(factories.user(role="viewer"))
     assert heartbeat.key not in client.get(listed).text + client.get(f"/services/{service}/").text
-    assert client.get(form).status_code == client.post(f"{listed}/{heartbeat.pk}/url").status_code == 403
+    assert (
+        client.get(form).status_code
+        == client.post(f"/api/v1/services/heartbeats/{heartbeat.pk}/url").status_code
+        == 403
+    )
     client.force_login(factories.user("ben"))
     Target.objects.update(team=Team.objects.create(name="other"))
     assert client.get(form).status_code == client.get(listed).status_code == 404
 
-    new = admin_client.post(f"{listed}/{heartbeat.pk}/url").json()["url"]
+    new = admin_client.post(f"/api/v1/services/heartbeats/{heartbeat.pk}/url").json()["url"]
     assert (job.get(url).status_code, job.get(url).text, job.get(new).status_code) == (
         404,
         "Not Found\n",
