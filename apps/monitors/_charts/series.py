@@ -16,20 +16,8 @@ from apps.targets.models import Target
 MINUTE, HOUR = Bucket.Span.MINUTE, Bucket.Span.HOUR
 MAX_POINTS = 400  # of a line
 MAX_NODES = 20  # with lines; the present nodes come before those that a selector has replaced
-WIDTHS = (
-    10,
-    20,
-    30,
-    60,
-    120,
-    300,
-    600,
-    3600,
-    7200,
-    21600,
-    43200,
-    86400,
-)  # seconds that a point may stand for
+# Seconds that a point may stand for
+WIDTHS = (10, 20, 30, 60, 120, 300, 600, 3600, 7200, 21600, 43200, 86400)
 UNWRITTEN = 180.0  # seconds for which the latest checks may not be in a bucket yet
 GAP = 2.5  # intervals without a value that interrupt a line
 BEFORE, DURING, AFTER = timedelta(minutes=15), timedelta(minutes=30), timedelta(minutes=3)  # of an incident

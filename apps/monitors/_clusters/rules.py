@@ -6,9 +6,8 @@ from apps.monitors._problems import Problem
 from engine.inspection import NodeCheck
 from engine.text import join, limit
 
-ELECTION = (
-    30.0  # seconds without a single leader that are normal; Sentinel demotes a primary after about 10 s
-)
+# Seconds without a single leader that are normal; Sentinel demotes a primary after about 10 s
+ELECTION = 30.0
 LEADER, FOLLOWER, NO_LEADER, DOWN = "leader", "follower", "no leader", "down"
 Roles = Mapping[str, str]  # by node
 

@@ -11,9 +11,8 @@ from engine.host import group_limits, hierarchies, processes
 from engine.host._resources.counters import Counters, Source
 
 PAGE = os.sysconf("SC_PAGE_SIZE")
-MAX_AGE = (
-    30.0  # seconds after which the driver lists several processes again, since their manager replaces them
-)
+# Seconds after which the driver lists several processes again, since their manager replaces them
+MAX_AGE = 30.0
 MAX_READ = 2**14  # bytes
 LISTS_CHILDREN = Path("/proc/thread-self/children").exists()
 STATE, TIMES, THREADS, STARTED = 0, slice(11, 15), 17, 19  # in /proc/PID/stat, after the name
