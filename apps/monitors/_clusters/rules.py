@@ -43,20 +43,16 @@ def findings(
     roles = {node["name"]: node["role"] for node in nodes}
     leaders = having(LEADER, roles)
     if known and not leaders and _is_leaderless(nodes, roles):
-        yield (
-            Problem("No leader", "", "without a leader", "No node is the leader.", now, stops_work=True),
-            ELECTION,
-        )
+        text = "No node is the leader."
+        yield Problem("No leader", "", "without a leader", text, now, stops_work=True), ELECTION
     if len(claiming := [name for name in leaders if name in known]) > 1:
         text = f"{join(claiming)} are leaders at the same time."
         yield Problem("Two leaders", "", "running with two leaders", text, now), ELECTION
     for node in nodes if leaders else ():
         name, part, delay = node["name"], f"Replica {node['name']}", node.get("delay")
         if node["role"] == NO_LEADER and name in known:
-            yield (
-                Problem(part, name, "disconnected from the leader", f"{name} does not replicate.", now),
-                max_lag,
-            )
+            text = f"{name} does not replicate."
+            yield Problem(part, name, "disconnected from the leader", text, now), max_lag
         elif "lag" in node and (delay != 0 if part in ongoing else (delay or 0) > max_lag):
             text = f"{name} stays behind the leader (limit {limit(max_lag, 'duration')})."
             yield Problem(part, name, "behind the leader", text, now - (delay or 0)), 0.0

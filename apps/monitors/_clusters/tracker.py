@@ -18,9 +18,7 @@ class _Cluster:
     latest: RoleChange
     answered: dict[str, str]  # the last role of each node as a leader or a follower
     ongoing: set[str]  # the parts that have a problem
-    since: dict[str, float] = field(
-        default_factory=dict
-    )  # by part, also of problems that are still too young
+    since: dict[str, float] = field(default_factory=dict)  # by part, also of young problems
 
 
 class Clusters:
@@ -45,7 +43,9 @@ class Clusters:
             for problem, patience in found
             if problem.part in cluster.ongoing or now - cluster.since[problem.part] >= patience
         ]
-        cluster.ongoing = {problem.part for problem in problems}
+        # A check in which a node did not tell its role may hide a problem. The next one shows it without a new wait.
+        is_partial = any(node["role"] in ("", rules.DOWN) for node in nodes)
+        cluster.ongoing = {problem.part for problem in problems} | (cluster.ongoing if is_partial else set())
         return problems
 
     def change(self, check: ServiceCheck) -> RoleChange | None:

@@ -37,7 +37,10 @@ class Cluster:
         self.roles = Roles(self.service.to_engine())
 
     def check(self, seconds, leaders="db1 db1 db1", stuck_at=None):
-        """`leaders` has the one that each node names: `-` for none, `down` without an answer. `stuck_at` is of db3."""
+        """`leaders` has the one that each node names: `-` for none, `?` if it does not tell, or `down`.
+
+        `stuck_at` is the position of db3.
+        """
         for _ in range(seconds // 5):
             self.stack.now += timedelta(seconds=5)
             self.written += 1000
@@ -49,7 +52,9 @@ class Cluster:
                     {"name": name, "leads": leader == name, **ANSWERS["down" if leader == "down" else "up"]}
                 )
                 views.append(
-                    None if leader == "down" else View(name, leader.strip("-") or None, position=position)
+                    None
+                    if leader in ("down", "?")
+                    else View(name, leader.strip("-") or None, position=position)
                 )
             nodes = self.roles.add_to(nodes, views, self.stack.now.timestamp())
             self.stack.recorder.take(self.service.pk, {"nodes": nodes}, True)
@@ -74,7 +79,7 @@ def headlines():
 
 def test_an_election_is_an_event_and_no_incident(cluster, admin_client):
     cluster.check(60)
-    cluster.check(15, "- - -")
+    cluster.check(25, "- - -")
     cluster.check(10, "db2 db2 db2")
     cluster.check(15, "db3 db2 db3")  # as under Sentinel, which demotes the former primary last
     assert failovers() == [("db1", "db2"), ("db2", "db3")]
@@ -108,7 +113,9 @@ def test_a_lasting_problem_is_one_incident_across_a_restart(
     assert headlines() == []
     cluster.check(30, leaders, stuck_at)
     cluster.restart()
-    cluster.check(30, leaders, stuck_at)
+    cluster.check(5, leaders, stuck_at)
+    cluster.check(5, "? ? ?")
+    cluster.check(20, leaders, stuck_at)
     incident = Incident.objects.get(ended_at=None)
     assert (headlines(), incident.status) == ([headline.format("has been")], status)
     assert incident.elapsed == pytest.approx(80, abs=5)
@@ -140,6 +147,7 @@ def test_a_pause_makes_monitoring_accept_a_new_layout(cluster):
     cluster.check(30)
     cluster.check(60, "db1 db2 db3")
     for paused in (True, False):
+        cluster.stack.now += timedelta(seconds=1)
         services.set_paused(cluster.service, paused)
         cluster.stack.recorder.exchange()
     cluster.check(60, "db1 db2 db3")
