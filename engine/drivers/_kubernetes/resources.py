@@ -8,13 +8,14 @@ from engine.drivers._kubernetes.api import Api
 from engine.errors import EngineError
 from engine.host._resources import Counters
 
+METRICS = "/apis/metrics.k8s.io/v1beta1"
 PAUSE = 5.0  # seconds between two questions; metrics-server itself measures every 15 s or less often
 
 
 class _Metrics(Place):
     @property
     def path(self) -> str:
-        return f"/apis/metrics.k8s.io/v1beta1/namespaces/{self.namespace}/{self.resource}/{self.name}"
+        return f"{METRICS}/namespaces/{self.namespace}/{self.resource}/{self.name}"
 
 
 def counters(api: Api, pod: Object, container: str) -> Counters:

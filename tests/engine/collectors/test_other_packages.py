@@ -85,7 +85,8 @@ def test_only_sound_collectors_measure_and_their_rows_outlast_the_package(
     result = perform(tmp_path, heard, faults=[{"for": "3500ms", "kill": {"nodes": "n2"}}])
     assert (result.ending, result.clean) == ("finished", True)
     rows = [{"service": "sim", "node": node, "saw": ["f0"]} for node in ("n1", "n2", "n3")]
-    assert result.measurements == {"connections": [], "exits": [], "logs": ANY, "stacks": [], "sound": rows}
+    built_in = {"connections": [], "exits": [], "logs": ANY, "resources": [], "stacks": []}
+    assert result.measurements == {**built_in, "sound": rows}
     assert {event.data["text"] for event in heard if event.kind == "note"} >= {
         "The collector broken failed on sim: SystemExit: no license",
         "The collector endless failed on sim: ValueError: it recorded more than 16 MiB",

@@ -10,6 +10,7 @@ import yaml
 
 from engine import ROOT, undo
 from engine.drivers._kubernetes.answers import CHAOS_MESH, GROUPS
+from engine.drivers._kubernetes.resources import METRICS
 from engine.drivers.kubernetes import Kubernetes
 from engine.errors import Refused
 from engine.faults import REGISTRY as FAULTS
@@ -107,6 +108,8 @@ def test_a_role_has_the_rights_that_its_faults_use(
 def test_each_rule_names_the_group_of_its_resources() -> None:
     for rule in (rule for role in MANIFESTS for rule in role["rules"]):
         paths = {GROUPS.get(what.partition("/")[0], CHAOS_MESH) for what in rule["resources"]}
+        if rule["apiGroups"] == ["metrics.k8s.io"]:  # its only resource has the name of the pods
+            paths = {METRICS if what == "pods" else what for what in rule["resources"]}
         groups = {path.removeprefix("/apis/").rpartition("/")[0] for path in paths}
         assert groups == {group or "/api" for group in rule["apiGroups"]}
 

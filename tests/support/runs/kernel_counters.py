@@ -42,14 +42,20 @@ def of_family(pid):
     return cpu / 1e9, sum(map(int, sizes)) * 1024
 
 
+def working_set(group, usage, inactive):
+    stat = dict(map(str.split, (group / "memory.stat").read_text().splitlines()))
+    return int((group / usage).read_text()) - int(stat[inactive])
+
+
 def of_container(id):
+    """Memory is what `docker stats` shows. Whether a file's cache counts for the container depends on who read it first."""
     groups = Path("/sys/fs/cgroup")
     for group in groups.glob(f"*/{id}"):  # v2
-        return int((group / "cpu.stat").read_text().split()[1]) / 1e6, int(
-            (group / "memory.current").read_text()
-        )
+        seconds = int((group / "cpu.stat").read_text().split()[1]) / 1e6
+        return seconds, working_set(group, "memory.current", "inactive_file")
     cpu, memory = (next(groups.glob(f"{name}/*/{id}")) for name in ("cpuacct", "memory"))
-    return int((cpu / "cpuacct.usage").read_text()) / 1e9, int((memory / "memory.usage_in_bytes").read_text())
+    seconds = int((cpu / "cpuacct.usage").read_text()) / 1e9
+    return seconds, working_set(memory, "memory.usage_in_bytes", "total_inactive_file")
 
 
 def compare(folder, driver, read):
