@@ -95,6 +95,11 @@ def _service(asked: QueryDict) -> dict[str, Any]:
     return {"health": _health.context(get_object_or_404(targets, pk=number(asked.get("service", ""))))}
 
 
+def _monitoring(asked: QueryDict) -> dict[str, Any]:
+    """`edit` only adds links to pages that check the reader's role themselves."""
+    return {"target": get_object_or_404(Target, pk=number(asked.get("service", ""))), "edit": "edit" in asked}
+
+
 PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "banners": ("parts/banners.html", status),
     "indicator": ("parts/fault_indicator.html", status),
@@ -108,6 +113,9 @@ PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "activity": ("dashboard/_activity.html", lambda asked: home.running() | _overview.of_page(asked)),
     "map": ("dashboard/_map.html", service_map.context),
     "health": ("targets/_health.html", _service),
+    "uptime": ("monitors/_uptime_figures.html", _monitoring),
+    "service-incidents": ("monitors/_service_incidents.html", _monitoring),
+    "heartbeats": ("monitors/_heartbeat_list.html", _monitoring),
     "faults": ("runs/_active_faults.html", lambda _: active_faults.context()),
 }
 _kept: OrderedDict[Any, Kept] = OrderedDict()

@@ -46,7 +46,9 @@ class Servers(Selector):
     """Processes by port or command line."""
 
     port: str = param("", help="Port or range, for example 8000-8099.")
-    match: str = param("", help="Part of the command line, for example valkey-server.")
+    match: str = param(
+        "", help="Part of the command line, for example valkey-server. The process must listen on a port."
+    )
 
     def __post_init__(self) -> None:
         if not self.port and not self.match:

@@ -21,10 +21,12 @@ class Roles:
     def __init__(self, target: Target) -> None:
         self._names = {address: node.name for node in target.nodes for address in drivers.addresses(node)}
         self._unreached: dict[tuple[str, str], deque[tuple[_Position, float]]] = {}  # by replica and leader
+        self._views: dict[str, View] = {}  # of the last check, by node
 
     def add_to(self, nodes: Sequence[NodeCheck], views: Sequence[View | None], now: float) -> list[NodeCheck]:
         """`views` are those of the nodes, and `now` is in monotonic seconds."""
         known = {node["name"]: view for node, view in zip(nodes, views, strict=True) if view}
+        known = self._views = {name: self._with_position(name, view) for name, view in known.items()}
         self._names |= {view.me: name for name, view in known.items()}
         sources = {name: self._names.get(view.leader or "", "") for name, view in known.items()}
         leaders = {name: view for name, view in known.items() if sources[name] == name}
@@ -47,6 +49,13 @@ class Roles:
                     self._add_lag(check, view, leaders[leader], (name, leader), earlier, now)
             added.append(check)
         return added
+
+    def _with_position(self, name: str, view: View) -> View:
+        """A disconnected Redis replica tells no position. It is still where it was at the last check."""
+        before = self._views.get(name)
+        if before is None or view.position is not None or view.leader == view.me:
+            return view
+        return view._replace(position=before.position, log=before.log)
 
     def _add_lag(
         self,

@@ -1,7 +1,7 @@
 // What the charts of runs and of services share: the settings of Plotly, the style, and the key.
 import { make } from './format.js'
 
-export const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false }
+export const CONFIG = { displayModeBar: false, responsive: true, showSendToCloud: false, plotlyServerURL: '', doubleClick: false, showTips: false }
 
 export const gridOf = (c) => ({ gridcolor: c.line, zeroline: false, linecolor: c.line, tickfont: { color: c.muted, size: 11 } })
 

@@ -152,8 +152,8 @@ class ServiceCharts {
     const compact = innerWidth <= 760
     const began = incident && date(incident)
     return {
-      ...styleOf(c), hovermode: 'x unified', dragmode: compact ? false : 'zoom', margin: { l: MARGIN, r: 0, t: 8, b: 22, autoexpand: false },
-      xaxis: { ...gridOf(c), type: 'date', range: [date(start), date(end)], fixedrange: compact, showgrid: false, nticks: compact ? 4 : 7, tickformatstops: TICKS, hoverformat: '%-d %b, %H:%M:%S' },
+      ...styleOf(c), hovermode: 'x unified', dragmode: compact ? false : 'zoom', margin: { l: MARGIN, r: 0, t: 8, b: 26, autoexpand: false },
+      xaxis: { ...gridOf(c), type: 'date', range: [date(start), date(end)], fixedrange: compact, showgrid: false, nticks: compact ? 4 : 7, tickformatstops: TICKS, ticklabelstandoff: 5, hoverformat: '%-d %b, %H:%M:%S' },
       // The bands are on the first vertical axis, so that the lines cover them.
       yaxis: { range: [0, 1], visible: false, fixedrange: true },
       yaxis2: { ...gridOf(c), fixedrange: true, overlaying: 'y', side: 'left', tickmode: 'auto', ...yaxis },

@@ -14,8 +14,8 @@ __all__ = ["state"]
 pytestmark = pytest.mark.django_db
 
 MAX_QUERIES = 15
-# Its journeys, findings and assessment, and for its templates the arrows, its neighbors and their journeys
-MORE = {"targets:detail": 7}
+# Its journeys, findings, assessment and resources, and for its templates the arrows, its neighbors and their journeys
+MORE = {"targets:detail": 10}
 MORE |= dict.fromkeys(OVERVIEWS, MAX_OVERVIEW_QUERIES - MAX_QUERIES)
 
 

@@ -31,11 +31,12 @@ def test_charts_show_a_process_and_a_failed_job_opens_an_incident(page, board, s
         page.get_by_label("Name").fill("<b>backup</b>")
         page.get_by_label("Schedule").fill("30 2 * * *")
         page.get_by_role("button", name="Add heartbeat").click()
-        subprocess.run(
-            ["sh", "-c", f"(exit 3); {page.get_by_role('textbox', name='Command').input_value()}"], check=True
-        )
-
+        command = page.get_by_role("textbox", name="Command").input_value()
         page.get_by_role("link", name="charted").click()
+        expect(page.locator("#heartbeats .pill")).to_have_text("No call yet")
+
+        subprocess.run(["sh", "-c", f"(exit 3); {command}"], check=True)
+        expect(page.locator("#heartbeats .pill")).to_have_text("Failed")
         expect(page.locator("#problem")).to_have_text("Heartbeat “<b>backup</b>” reported exit status 3.")
         memory = page.locator("[data-chart=memory]")
         expect(memory.locator(".chart-key")).to_have_text("web1No data for web2")
@@ -49,7 +50,6 @@ def test_charts_show_a_process_and_a_failed_job_opens_an_incident(page, board, s
             page.mouse.move(area["x"] + area["width"] - 5, area["y"] + 40, steps=4)
             page.mouse.up()
 
-        page.reload()
         page.get_by_role("link", name=re.compile("backup.* has been failing")).click()
         expect(page.locator("[data-chart=memory] .chart-key")).to_contain_text("web1")
     finally:

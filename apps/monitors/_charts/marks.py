@@ -28,9 +28,10 @@ class RunMark(NamedTuple):
 
 
 def runs(target: Target, series: Series) -> list[RunMark]:
-    """Those on the service, and those of other services that have injected a fault into it."""
+    """Those on the service, and those of other services that have injected a fault into it or made it fail."""
     start, end = _range(series)
     concerned = Q(target=target) | Q(pk__in=Injection.objects.filter(service=target).values("run"))
+    concerned |= Q(pk__in=target.incidents.values("run"))
     rows = Run.objects.filter(concerned, started_at__lt=end).exclude(finished_at__lt=start).order_by("-pk")
     columns = ("pk", "version__experiment__name", "started_at", "finished_at")
     return [
@@ -57,8 +58,8 @@ def failovers(changes: list[RoleChange], series: Series) -> list[RoleChange]:
 def roles(changes: list[RoleChange], series: Series) -> dict[str, list[Period]]:
     """By node, in epoch seconds. A node has no role while its service was not checked."""
     periods: dict[str, list[Period]] = defaultdict(list)
-    if not any(role in ("leader", "follower") for change in changes for role in change.roles.values()):
-        return periods  # all nodes take writes, as in Galera
+    if not any(change.leader or "leader" in change.roles.values() for change in changes):
+        return periods  # all nodes take writes, as in Galera, or they only watch a leader, as Sentinels do
     times = [*(change.at.timestamp() for change in changes), series["end"]]
     for change, (since, until) in zip(changes, pairwise(times), strict=True):
         for start, end in _checked(series, max(since, series["start"]), until):

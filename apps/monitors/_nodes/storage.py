@@ -12,11 +12,14 @@ from apps import rows
 from apps.monitors._nodes.slots import WIDTHS, Slot
 from apps.monitors._spans import between
 from apps.monitors.models import Bucket, NodeBucket
+from apps.targets.models import Node
 from engine.json_object import Json
 
 RECENT = timedelta(minutes=5)  # for which a figure counts as current: samples may wait 3 min for the database
+USUAL_DELAY = 45.0  # seconds between taking a sample and finding it in the database, at most
 DAY = timedelta(days=1)
 FOREVER = 2**40  # seconds, as the width of a single slot
+Place = tuple[int, str]  # the key of a service, and the name of its node
 
 
 class NodeSample(NamedTuple):
@@ -66,7 +69,7 @@ def read(buckets: Q, width: int) -> Iterator[NodeSample]:
     return (NodeSample(*place, Slot.merged(groups[place])) for place in sorted(groups))
 
 
-def latest(keys: Collection[int] | None = None) -> dict[tuple[int, str], Figures]:
+def latest(keys: Collection[int] | None = None) -> dict[Place, Figures]:
     """By service and node; of all services that the reader may see, without `keys`."""
     now, chosen = timezone.now(), Q() if keys is None else Q(target__in=keys)
     figures = {
@@ -74,15 +77,30 @@ def latest(keys: Collection[int] | None = None) -> dict[tuple[int, str], Figures
         for key, node, _, slot in read(between(Bucket.Span.HOUR, now - DAY, now) & chosen, FOREVER)
         if slot.memory is not None or slot.restarts
     }
-    for key, node, _, slot in read(
+    sampled_at: dict[Place, float] = {}
+    for key, node, at, slot in read(
         between(Bucket.Span.MINUTE, now - RECENT, now) & chosen, WIDTHS[Bucket.Span.MINUTE]
     ):
         known = figures.get((key, node), Figures())
         if slot.memory is not None:
+            sampled_at[key, node] = at
             known = known._replace(
                 memory=slot.memory, memory_limit=slot.memory_limit, cpu_limit=slot.cpu_limit
             )
         if slot.cpu is not None:
             known = known._replace(cpu=slot.cpu)
         figures[key, node] = known if slot.lag is None else known._replace(lag=slot.lag)
+    if figures:
+        _drop_outdated(figures, sampled_at, chosen, now.timestamp())
     return figures
+
+
+def _drop_outdated(
+    figures: dict[Place, Figures], sampled_at: dict[Place, float], chosen: Q, now: float
+) -> None:
+    """A new leader has no lag any more, and a process that has ended uses nothing. One that hangs still does."""
+    nodes = Node.objects.filter(chosen, Q(up=False) | Q(leads=True))
+    for key, node, is_up, every in nodes.values_list("target_id", "name", "up", "target__look_every"):
+        if known := figures.get((key, node)):
+            has_ended = not is_up and now - sampled_at.get((key, node), 0.0) > every + USUAL_DELAY
+            figures[key, node] = Figures(restarts=known.restarts) if has_ended else known._replace(lag=None)

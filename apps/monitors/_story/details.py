@@ -10,6 +10,7 @@ from django.urls import reverse
 from django.utils import timezone
 
 from apps.monitors import _exits
+from apps.monitors._service_check import Change
 from apps.monitors._story.summary import Summary, summaries
 from apps.monitors.models import JOURNEYS, Incident, IncidentEvent, State
 from apps.notifications.models import Notice
@@ -181,7 +182,7 @@ class Details(Summary):
     def strips(self) -> list[Strip]:
         start, end = self.start.timestamp(), self.end.timestamp()
         scale, strips = 1000 / max(end - start, 1.0), dict[str, Strip]()
-        for (at, states), (until, _) in pairwise([*(self.incident.checks or ()), (end, {})]):
+        for (at, states), (until, _) in pairwise([*self._checks_since_problem(), (end, {})]):
             left, right = (max(at, start) - start) * scale, (min(until, end) - start) * scale
             for part, state in states.items() if right > left else ():
                 kind, top, height = BARS[state]
@@ -190,6 +191,21 @@ class Details(Summary):
                 is_problem = part in (self.incident.problems or ())  # which has a state only while it lasts
                 strips[part] = Strip(part, "" if is_problem else State(state).label, paths)
         return sorted(strips.values(), key=lambda strip: strip.name)
+
+    def _checks_since_problem(self) -> list[Change]:
+        """A problem is among the checks only once it has lasted long enough, but its incident began earlier."""
+        checks: list[Change] = [(at, states) for at, states in self.incident.checks or ()]
+        problems, began = set(self.incident.problems or ()), self.incident.began_at.timestamp()
+        noticed = next(
+            ((at, states) for at, states in checks if at >= began and problems & set(states)), None
+        )
+        if noticed is None or self.incident.nodes:
+            return checks
+        noticed_at, first = noticed
+        failing = {part: first[part] for part in problems & set(first)}
+        before = [(at, states) for at, states in checks if at < began]
+        since = [*((began, states) for _, states in before[-1:]), *checks[len(before) :]]
+        return [*before, *((at, states | failing if at < noticed_at else states) for at, states in since)]
 
     @cached_property
     def experiment(self) -> Experiment:

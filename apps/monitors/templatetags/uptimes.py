@@ -1,4 +1,4 @@
-"""Uptime, incidents and certificates of services for templates."""
+"""Uptime, incidents, resources and certificates of services for templates."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -7,9 +7,9 @@ from django import template
 from django.utils import timezone
 from django.utils.html import format_html
 
-from apps.monitors import _heartbeats, _story, certificates, uptime
+from apps.monitors import _heartbeats, _nodes, _story, certificates, uptime
 from apps.monitors.models import Heartbeat, Incident
-from apps.targets.models import Target
+from apps.targets.models import Node, Target
 
 register = template.Library()
 
@@ -33,6 +33,24 @@ def incidents_of(target: Target, limit: int = 8) -> list[Incident]:
 def heartbeats_of(target: Target) -> list[tuple[Heartbeat, str]]:
     """Each with its state."""
     return [(one, _heartbeats.state_of(one, timezone.now())) for one in target.heartbeats.all()]
+
+
+@register.simple_tag
+def resources_of(target: Target) -> dict[str, _nodes.Figures]:
+    """By node; empty if no node has a source."""
+    figures = _nodes.latest([target.pk]).items()
+    return {node: own for (_, node), own in figures if own.memory is not None or own.restarts is not None}
+
+
+@register.filter
+def for_node(resources: dict[str, _nodes.Figures], node: Node) -> _nodes.Figures | None:
+    return resources.get(node.name)
+
+
+@register.filter
+def mebibytes(size: int) -> str:
+    shown = size / 2**20
+    return f"{shown:,.{0 if shown >= 100 else 1}f}\N{NO-BREAK SPACE}MiB"
 
 
 @register.filter

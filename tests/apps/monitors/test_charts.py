@@ -1,9 +1,12 @@
 """The lines of a service's charts, from samples to the API and the metrics."""
 
+import re
 import subprocess
 from datetime import timedelta
+from html import unescape
 
 import pytest
+from django.utils.html import strip_tags
 
 from apps.accounts.models import Team
 from apps.monitors import _charts, _nodes
@@ -75,6 +78,13 @@ def test_metrics_have_only_recent_figures_of_the_own_team(stack, admin_client, c
         assert client.get(address.format(stack.services["shop"].pk)).status_code == 404
 
 
+@pytest.mark.parametrize(("slot", "memory"), [(Slot(100), 100), (None, None)], ids=["hangs", "has ended"])
+def test_a_node_that_is_down_has_only_the_figures_that_are_still_sampled(stack, slot, memory):
+    sample(stack, 10, Slot(100, lag=7))
+    sample(stack, 60, slot, shop1="timeout")
+    assert list(_nodes.latest().values()) == [_nodes.Figures(memory=memory, restarts=0)]
+
+
 def test_an_incident_keeps_the_minutes_before_it_when_their_buckets_are_deleted(stack, admin_client):
     sample(stack, 120, Slot(100))
     sample(stack, 30, Slot(900))
@@ -96,6 +106,24 @@ def test_runs_in_the_period_are_marked(stack):
     shop = stack.services["shop"]
     (mark,) = marks.runs(shop, _charts.of_period(shop, "day"))
     assert (mark.id, mark.name, round(mark.end - mark.start)) == (run.pk, "fault on shop", 20)
+
+
+def test_a_run_is_marked_on_a_service_that_fails_with_its_target(stack):
+    run = stack.inject("cache", {"pause": {"nodes": ["cache1"]}})
+    Run.objects.update(started_at=stack.now)
+    stack.check(5, cache1="timeout", shop1="errors", shop2="errors")
+    shop = stack.services["shop"]
+    assert [mark.id for mark in marks.runs(shop, _charts.of_period(shop, "day"))] == [run.pk]
+
+
+def test_the_list_of_nodes_has_their_current_figures(stack, admin_client):
+    sample(stack, 5, Slot(3 * 2**19, 250, 1, restarts=2))
+    page = admin_client.get(f"/services/{stack.services['shop'].pk}/").text
+    cells = re.findall(r'<td data-label="Resources">(.*?)</td>', page, re.DOTALL)
+    assert [" ".join(unescape(strip_tags(cell)).split()) for cell in cells] == [
+        "1.5 MiB · 25% CPU 2 restarts in 24 h",
+        "No data",
+    ]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 import redis
 
-from apps.monitors import _story, services
+from apps.monitors import _nodes, _story, services
 from apps.monitors._clusters import rules
 from apps.monitors.models import Incident, RoleChange
 from apps.notifications.models import Notice
@@ -19,6 +19,7 @@ from tests.support.databases import postgres, sentinel
 from tests.support.harness.deadline import until
 
 NODES = ("db1", "db2", "db3")
+UNTOLD = -1
 
 
 class Cluster:
@@ -39,7 +40,7 @@ class Cluster:
     def check(self, seconds, leaders="db1 db1 db1", stuck_at=None):
         """`leaders` has the one that each node names: `-` for none, `?` if it does not tell, or `down`.
 
-        `stuck_at` is the position of db3.
+        `stuck_at` is the position of db3, or `UNTOLD`.
         """
         for _ in range(seconds // 5):
             self.stack.now += timedelta(seconds=5)
@@ -48,6 +49,7 @@ class Cluster:
             for name, leader in zip(NODES, leaders.split(), strict=True):
                 position = self.written - (0 if leader == name else 300)  # a busy replica is never level
                 position = stuck_at if name == "db3" and stuck_at else position
+                position = None if position == UNTOLD else position
                 nodes.append(
                     {"name": name, "leads": leader == name, **ANSWERS["down" if leader == "down" else "up"]}
                 )
@@ -88,7 +90,7 @@ def test_an_election_is_an_event_and_no_incident(cluster, admin_client):
     metrics = admin_client.get(f"/api/v1/services/{cluster.service.pk}/metrics").json()
     assert [one["leader"] for one in metrics["failovers"]] == ["db3", "db2"]
     assert [one["role"] for one in metrics["nodes"][0]["roles"]] == ["leader", "no leader", "follower"]
-    assert [node["current"]["lag"] for node in metrics["nodes"][:2]] == [300, 300]
+    assert [node["current"]["lag"] for node in metrics["nodes"]] == [300, 300, None]
     assert (
         "db3</strong> took over from db2" in admin_client.get(f"/services/{cluster.service.pk}/latency/").text
     )
@@ -141,6 +143,22 @@ def test_other_layouts_have_no_problem(cluster, states):
         cluster.check(60, leaders)
     assert not Incident.objects.filter(problems__isnull=False)
     assert failovers() == []
+
+
+def test_a_disconnected_replica_falls_behind_from_the_start_of_its_incident(cluster):
+    cluster.check(60)
+    cluster.check(100, "db1 db1 -", UNTOLD)
+    assert _nodes.latest([cluster.service.pk])[cluster.service.pk, "db3"].lag == 20 * 1000 + 300
+    details = _story.Details(Incident.objects.get())
+    (bars,) = (strip.paths["down"] for strip in details.strips if strip.name == "Replica db3")
+    began = (details.incident.began_at - details.start) / (details.end - details.start)
+    assert float(bars[1:].split()[0]) == pytest.approx(1000 * began, abs=1)
+
+
+def test_nodes_that_never_lead_have_no_roles(cluster, admin_client):
+    cluster.check(30, "elsewhere elsewhere elsewhere")  # as Sentinels
+    page = admin_client.get(f"/services/{cluster.service.pk}/latency/").text
+    assert ("Roles" in page, "Failovers" in page) == (False, False)
 
 
 def test_a_pause_makes_monitoring_accept_a_new_layout(cluster):
