@@ -54,6 +54,11 @@ def mebibytes(size: int) -> str:
 
 
 @register.filter
+def of_a_core(cores: float) -> str:
+    return f"{cores:.{0 if cores >= 0.1 else 1}%}"
+
+
+@register.filter
 def headline(incident: Incident) -> str:
     return _story.Summary(incident, {}).headline
 
