@@ -76,6 +76,9 @@ def test_metrics_have_only_recent_figures_of_the_own_team(stack, admin_client, c
     assert "shop1" not in client.get("/metrics").text
     for address in ("/api/v1/services/{}/metrics", "/services/{}/latency/"):
         assert client.get(address.format(stack.services["shop"].pk)).status_code == 404
+    for part in ("uptime", "service-incidents", "heartbeats"):
+        asked = {f"{part}?service={stack.services['shop'].pk}": ""}
+        assert [one.get("/changes/", asked).status_code for one in (admin_client, client)] == [200, 404]
 
 
 @pytest.mark.parametrize(("slot", "memory"), [(Slot(100), 100), (None, None)], ids=["hangs", "has ended"])
