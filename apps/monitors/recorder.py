@@ -24,6 +24,10 @@ from apps.monitors._evidence import Evidence
 from apps.monitors._heartbeats import Heartbeats
 from apps.monitors._nodes import Sampler
 from apps.monitors._problems import Problem
+from apps.monitors._write_interval import MAX_WRITE_INTERVAL as MAX_WRITE_INTERVAL
+from apps.monitors._write_interval import WRITE_INTERVAL as WRITE_INTERVAL
+from apps.monitors._write_interval import WRITE_INTERVAL_EACH as WRITE_INTERVAL_EACH
+from apps.monitors._write_interval import write_interval as write_interval
 from apps.monitors.incidents import Change, ServiceCheck
 from apps.monitors.models import Watcher
 from apps.targets import results, services
@@ -35,22 +39,12 @@ from engine.state import state_id
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
 
-WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
-WRITE_INTERVAL_EACH = timedelta(
-    milliseconds=90
-)  # for each service, if that is longer: it bounds the disk writes
-MAX_WRITE_INTERVAL = timedelta(minutes=3)
 HOLD = timedelta(seconds=45)  # for which another host leaves the monitoring to this one
 SERVICES_AT_ONCE = 250  # in a transaction: SQLite has one writer at a time, and runs wait for it
 WRITE_PAUSE = 0.1  # seconds between two of them, in which a waiting writer tries again
 RECENT_CHANGES = 8  # of a service, with which its incident begins
 _SAMPLES_AT_ONCE = 10_000  # of nodes, in a transaction
 MAX_WAITING = 100_000  # checks that wait for the database
-
-
-def write_interval(services: int) -> timedelta:
-    """How long checks that change nothing wait for the database."""
-    return max(WRITE_INTERVAL, min(WRITE_INTERVAL_EACH * services, MAX_WRITE_INTERVAL))
 
 
 def _dependencies(keys: set[int]) -> set[int]:

@@ -11,12 +11,13 @@ from django.utils import timezone
 from apps import rows
 from apps.monitors._nodes.slots import WIDTHS, Slot
 from apps.monitors._spans import between
+from apps.monitors._write_interval import write_interval
 from apps.monitors.models import Bucket, NodeBucket
-from apps.targets.models import Node
+from apps.targets.models import Node, Target
 from engine.json_object import Json
 
 RECENT = timedelta(minutes=5)  # for which a figure counts as current: samples may wait 3 min for the database
-USUAL_DELAY = 45.0  # seconds between taking a sample and finding it in the database, at most
+MARGIN = 15.0  # seconds by which a stored sample can seem late: its slot begins up to 10 s before it
 DAY = timedelta(days=1)
 FOREVER = 2**40  # seconds, as the width of a single slot
 Place = tuple[int, str]  # the key of a service, and the name of its node
@@ -100,7 +101,10 @@ def _drop_outdated(
 ) -> None:
     """A new leader has no lag any more, and a process that has ended uses nothing. One that hangs still does."""
     nodes = Node.objects.filter(chosen, Q(up=False) | Q(leads=True))
-    for key, node, is_up, every in nodes.values_list("target_id", "name", "up", "target__look_every"):
+    states = list(nodes.values_list("target_id", "name", "up", "target__look_every"))
+    services = 0 if all(is_up for _, _, is_up, _ in states) else Target._base_manager.count()
+    delay = write_interval(services).total_seconds() + MARGIN
+    for key, node, is_up, every in states:
         if known := figures.get((key, node)):
-            has_ended = not is_up and now - sampled_at.get((key, node), 0.0) > every + USUAL_DELAY
+            has_ended = not is_up and now - sampled_at.get((key, node), 0.0) > every + delay
             figures[key, node] = Figures(restarts=known.restarts) if has_ended else known._replace(lag=None)

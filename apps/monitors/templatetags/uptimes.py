@@ -39,7 +39,7 @@ def heartbeats_of(target: Target) -> list[tuple[Heartbeat, str]]:
 def resources_of(target: Target) -> dict[str, _nodes.Figures]:
     """By node; empty if no node has a source."""
     figures = _nodes.latest([target.pk]).items()
-    return {node: own for (_, node), own in figures if own.memory is not None or own.restarts is not None}
+    return {node: own for (_, node), own in figures if own.restarts is not None}
 
 
 @register.filter

@@ -88,6 +88,15 @@ def test_a_node_that_is_down_has_only_the_figures_that_are_still_sampled(stack, 
     assert list(_nodes.latest().values()) == [_nodes.Figures(memory=memory, restarts=0)]
 
 
+def test_a_hanging_node_keeps_its_figures_while_samples_wait_for_the_database(stack):
+    sample(stack, 10, Slot(100), shop1="timeout")
+    stack.now += timedelta(minutes=2)
+    assert [one.memory for one in _nodes.latest().values()] == [None]
+    environment = stack.services["shop"].environment
+    Target.objects.bulk_create(Target(name=f"s{i}", environment=environment) for i in range(2000))
+    assert [one.memory for one in _nodes.latest().values()] == [100]
+
+
 def test_an_incident_keeps_the_minutes_before_it_when_their_buckets_are_deleted(stack, admin_client):
     sample(stack, 120, Slot(100))
     sample(stack, 30, Slot(900))

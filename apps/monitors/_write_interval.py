@@ -1,0 +1,13 @@
+"""How long checks and samples wait for the database."""
+
+from datetime import timedelta
+
+WRITE_INTERVAL = timedelta(seconds=30)  # while no node changes; a change is written at once
+# For each service, if that is longer: it bounds the disk writes.
+WRITE_INTERVAL_EACH = timedelta(milliseconds=90)
+MAX_WRITE_INTERVAL = timedelta(minutes=3)
+
+
+def write_interval(services: int) -> timedelta:
+    """How long checks that change nothing wait for the database."""
+    return max(WRITE_INTERVAL, min(WRITE_INTERVAL_EACH * services, MAX_WRITE_INTERVAL))
