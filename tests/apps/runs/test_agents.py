@@ -23,6 +23,7 @@ from apps.runs import agents, services
 from apps.runs.models import Injection
 from chaosboard import ports
 from engine import ROOT, drivers, undo
+from engine.drivers._resources import Meter
 from engine.errors import Unreachable
 from engine.experiment import Experiment
 from engine.faults import REGISTRY as FAULTS
@@ -169,6 +170,15 @@ def test_a_process_there_is_hurt_kept_and_healed(worker: Worker, state: Path, sl
     assert undo.heal(state, record.id).state == "clean"
     assert not paused(sleeper)
     assert (undo.records(state), undo.records(worker.state)) == ([], [])
+
+
+def test_the_resources_of_a_process_there_are_read(worker: Worker, sleeper) -> None:
+    meter, far = Meter(), node(sleeper)
+    assert meter.sample(far).memory == pytest.approx(sleeper.memory_info().rss, rel=0.1)
+    sleeper.kill()
+    until(lambda: sleeper.status() == psutil.STATUS_ZOMBIE)
+    with pytest.raises(Unreachable, match="no process with pid"):
+        meter.sample(far)
 
 
 def test_its_own_login_is_enough_and_reaches_no_other_worker(
