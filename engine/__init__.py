@@ -7,7 +7,7 @@ from engine.forwarding import Finder
 from engine.garbage import collect_seldom
 
 ROOT = Path(__file__).resolve().parents[1]  # the folder from which `python -m engine` finds this package
-VERSION = "0.5.0"  # the same as in pyproject.toml
+VERSION = "0.6.0"  # the same as in pyproject.toml
 
 sys.meta_path.insert(0, Finder())
 
