@@ -23,9 +23,9 @@ def shortened(plan: Plan, step: Step, record: Record) -> Step:
     is_new = not any(record.of(step, question).runs for question in step.asked)
     if not (is_new and _suits(plan, step) and record.pacing.has_room and _was_calm(record.runs[-1][1])):
         return step
-    has_long_fault = any(DOWN in other.asked and other.dependency == step.dependency for other in plan.steps)
+    passes_suffice = _passes_suffice(plan, step)
     faults = [
-        _in_closed_loop(fault) if has_long_fault and not named(question).needs_time else fault
+        _in_closed_loop(fault) if passes_suffice and not named(question).needs_time else fault
         for question, fault in zip(step.questions.values(), step.document["faults"], strict=True)
     ]
     slowest = min(journey.rate for journey in plan.journeys)
@@ -49,6 +49,17 @@ def _suits(plan: Plan, step: Step) -> bool:
         paths.service(plan, name).kind != WORKER and paths.path(plan, plan.entry, name) is not None
         for name in (step.service, *step.callers)
     )
+
+
+def _passes_suffice(plan: Plan, step: Step) -> bool:
+    """Whether quick passes may replace the time of a fault.
+
+    They may not with a data check. A request is answered at once, while its background work may retry and then give
+    up. `down` is no substitute there, since applications treat each kind of failure differently.
+    """
+    if any(journey.effects for journey in plan.journeys):
+        return False
+    return any(DOWN in other.asked and other.dependency == step.dependency for other in plan.steps)
 
 
 def _was_calm(result: Result) -> bool:

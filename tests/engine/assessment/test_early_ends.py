@@ -18,7 +18,9 @@ REJECTED = (Rejections(PASSES, "GET /: status 429", 3.0, 8.0),)
 
 
 def plan_of(*only):
-    return replace(planned(options=Options(only=only)), widest_first=False)
+    """Returns a plan whose journeys have no data check."""
+    plan = replace(planned(options=Options(only=only)), widest_first=False)
+    return replace(plan, journeys=tuple(replace(journey, effects=()) for journey in plan.journeys))
 
 
 def next_run(plan, *tries, **more):
@@ -36,6 +38,19 @@ def test_after_a_steady_run_only_the_questions_that_need_time_keep_it():
     assert [f["for"] for f in step.document["faults"]] == [
         f["for"] for f in plan_of("api -> ads").steps[0].document["faults"]
     ]
+
+
+@pytest.mark.parametrize("arrow", ["api -> ads", "ads -> model", "api -> db"])
+def test_with_a_data_check_each_fault_keeps_its_planned_time(arrow):
+    """A sender in the background may give up later, however quickly the passes succeed. One data check is enough."""
+    plan = plan_of(arrow)
+    (unchecked,) = plan.journeys
+    assert any(fault.until.closed_loop for fault in next_run(plan, WELL)[1].faults)
+
+    checked = replace(unchecked, name="mail", effects=("sent",))
+    step, experiment = next_run(replace(plan, journeys=(unchecked, checked)), WELL)
+    assert step.document["faults"] == plan.step(step.key).document["faults"]
+    assert experiment.pace.closed_loop  # the recoveries still end early
 
 
 def test_the_journeys_may_belong_to_a_balancer_in_front_of_the_assessed_service():
