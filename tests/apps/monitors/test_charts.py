@@ -17,8 +17,11 @@ from apps.runs import veil
 from apps.runs._public import PublicVeil
 from apps.runs.models import Run
 from apps.targets.models import Target
+from tests.support.dashboard.ownership import start, stored
 from tests.support.harness.deadline import until
 from tests.support.rows import factories
+
+__all__ = ["start"]
 
 
 def sample(stack, seconds, slot, **answers):
@@ -153,6 +156,21 @@ def test_the_monitor_samples_a_real_process(stack):
         until(lambda: stack.recorder.sampler.collect() or stack.recorder.sampler.samples)
     stack.recorder.write()
     assert 0 < _nodes.latest([worker.pk])[worker.pk, "worker1"].memory < 2**24
+
+
+@pytest.mark.django_db(transaction=True)  # other threads read the services
+def test_the_monitor_samples_no_process_of_another_team(stack, start):
+    """A port may lead to another team's process after the service was saved."""
+    shared, own = start("billing"), start("search")
+    stored("billing", "invoices", shared.node)
+    trespasser, index = stored("search", "ledger", shared.node), stored("search", "index", own.node)
+    stack.restart()
+    sampler = stack.recorder.sampler
+    sampler.collect()
+    sampler._pool.shutdown()  # waits for the samples
+    sampled = {sample.target for sample in sampler.samples}
+    assert index.pk in sampled
+    assert trespasser.pk not in sampled
 
 
 def test_a_run_hides_the_resources_of_another_teams_service(stack, monkeypatch):

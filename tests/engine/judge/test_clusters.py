@@ -184,6 +184,14 @@ def test_a_killed_leader_must_be_replaced_during_the_fault(tmp_path, scene, verd
     assert headline in result.headline
 
 
+@pytest.mark.parametrize(("resumed", "verdict"), [(19, "held"), (21, "unknown")])
+def test_only_writes_before_the_rollback_show_a_failover(tmp_path, resumed, verdict):
+    """The fault ends at 20 s. Later writes of the new leader may have needed the node that came back."""
+    result = judged(tmp_path, stopped_until(resumed), elected=9)
+    (takeover,) = result.cluster.takeovers
+    assert (takeover.to, takeover.took_writes, result.verdict) == ("n2", verdict == "held", verdict)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("links", "elected", "verdict", "headline"),
