@@ -385,7 +385,7 @@ def _checks(entry: str, result: Result, fault: Fault) -> Iterator[Seen]:
         under = JourneyUnderFault(
             fault.id,
             FAILED if own else UNAFFECTED,
-            passes=max(1, round((end - start) / (probe.uncertainty or 1.0))),
+            passes=max(1, round((end - start) / (probe.interval or 1.0))),
             availability=1 - failed / (end - start) if end > start else float(not own),
             p50=None,
             p99=None,

@@ -1,7 +1,7 @@
 """What the journeys of a run leave in its directory.
 
 `passes.bin` has a sample for each pass. Its `probe` is the number of the journey, and its `node` the position of the
-request that failed, with two flags.
+request that failed, with three flags.
 """
 
 from collections.abc import Sequence
@@ -30,7 +30,8 @@ BLAMED = "blamed-requests.jsonl"  # a `BlamedPass` on each line; it quotes answe
 SENT_AGAIN = "sent-again.jsonl"  # a `SentAgain` on each line
 ACKNOWLEDGED = 0x8000
 UNMEASURED = 0x4000  # it counts for the effects alone: a first try, or one that this machine held up
-REQUEST = UNMEASURED - 1
+HELD_BACK = 0x2000  # it timed out without being sent, since the service was silent
+REQUEST = HELD_BACK - 1
 SHAPE = np.dtype(
     [("began", "<i8"), ("ended", "<i8"), ("step", "<i2"), ("shape", "<i8")]
 )  # see `_answers.shapes`
@@ -164,6 +165,12 @@ def arrivals(directory: Path, journey: int, effect: int) -> NDArray[np.void]:
 def measured(passes: Samples) -> Samples:
     counted: Samples = passes[(passes["node"] & UNMEASURED) == 0]
     return counted
+
+
+def sent(passes: Samples) -> Samples:
+    """Returns the passes that were not held back, by which calls are counted."""
+    chosen: Samples = passes[(passes["node"] & HELD_BACK) == 0]
+    return chosen
 
 
 def acknowledged(passes: Samples, journey: int, marks: Marks) -> Numbers:

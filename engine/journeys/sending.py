@@ -20,6 +20,7 @@ from engine.journeys._answers import refusals, signs
 from engine.journeys._content import file_bodies, html_pages
 from engine.journeys._login_form import LoginForm, sends_password
 from engine.journeys._passes import rate_limits
+from engine.journeys._passes.brakes import Brakes
 from engine.journeys._passes.trails import TRAIL, Trail, header_secrets
 from engine.journeys._redirects import Destination
 from engine.journeys.expiry import REDIRECTS, Expiry, may_end_at_login, names_login
@@ -97,6 +98,7 @@ class Context:
     service: str
     timeout: float
     patience: Patience = field(default_factory=Patience, kw_only=True)
+    brakes: Brakes = field(default_factory=Brakes, kw_only=True)
     revealed: set[str] = field(default_factory=set)
     listener: Callable[[Sent], None] | None = None
     login_paths: frozenset[str] = frozenset()
@@ -349,13 +351,16 @@ class Sender:
             if own and (self._origin or self._referer):
                 host += self._page_lines(endpoint, host, values)
             data = b"%b %b HTTP/1.1\r\n%b%b\r\n%b" % (method.encode(), path, host, rest, body)
+            brake = self._context.brakes.at(endpoint.origin, self._context.timeout)
+            turn = await brake.turn()
             answer, sent = None, now_ns()
             try:
                 if self._grpc:
-                    answer = await self._call_grpc(endpoint, data, user, values)
+                    answer = await brake.send(turn, self._call_grpc(endpoint, data, user, values))
                 else:
                     is_calm = self._context.sites.is_calm
-                    answer = await endpoint.pool.browse(data, is_calm=is_calm, head=method == "HEAD")
+                    request = endpoint.pool.browse(data, is_calm=is_calm, head=method == "HEAD")
+                    answer = await brake.send(turn, request)
             except NotConnected:
                 if (tried := tried + 1) >= len(endpoints) or is_canceled():
                     raise

@@ -115,10 +115,7 @@ def _recovers(
     if took <= limit:
         return judgement(Verdict.HELD, f"Recovered in {measured}", measured)
     if uncertainty > LOW_RATE and took - uncertainty <= limit:
-        span = f"{text.seconds(max(took - uncertainty, 0))} to {measured}"
-        return judgement(
-            Verdict.UNKNOWN, f"Recovery took {span}, so it may have missed the limit of {longest}", span
-        )
+        return timed("recovers", "Recovery took", took, limit, uncertainty)
     return judgement(Verdict.VIOLATED, f"Recovery took {measured} (limit {longest})", measured)
 
 
@@ -131,14 +128,19 @@ def _recovers_after_rollback(recoveries: Sequence[Recovery], limit: float, endin
         return Judgement(
             name, Verdict.VIOLATED, "Not recovered after rollback", f"≤ {longest}", NOT_RECOVERED
         )
-    return timed(name, "Recovery after rollback took", max(times) / 1e9, limit)
+    held_back = max(recovery.held_back for recovery in recoveries)
+    return timed(name, "Recovery after rollback took", max(times) / 1e9, limit, held_back / 1e9)
 
 
-def timed(name: str, what: str, took: float, limit: float) -> Judgement:
-    """A time against its limit, both in seconds. `what` are the words before the time."""
+def timed(name: str, what: str, took: float, limit: float, uncertainty: float = 0.0) -> Judgement:
+    """A time against its limit, in seconds. `what` are the words before the time, which may be `uncertainty` too long."""
     longest, measured = text.limit(limit, "duration"), text.seconds(took)
     if took <= limit:
         return Judgement(name, Verdict.HELD, f"{what} {measured}", f"≤ {longest}", measured)
+    if took - uncertainty <= limit:
+        span = f"{text.seconds(max(took - uncertainty, 0))} to {measured}"
+        headline = f"{what} {span}, so it may have missed the limit of {longest}"
+        return Judgement(name, Verdict.UNKNOWN, headline, f"≤ {longest}", span)
     return Judgement(name, Verdict.VIOLATED, f"{what} {measured} (limit {longest})", f"≤ {longest}", measured)
 
 

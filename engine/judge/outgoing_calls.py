@@ -11,6 +11,7 @@ from engine import text
 from engine.clock import NS
 from engine.experiment import Expect, Step
 from engine.experiment._timeouts import patient_faults
+from engine.journeys import recorded
 from engine.judge import call_log
 from engine.judge._canceled_calls import OUTLASTS, Requests, canceled
 from engine.judge._traffic import dead_connections, held_calls, later_calls
@@ -75,7 +76,9 @@ def _with_held_calls(run: Recording, log: CallLog, measured: list[CallsUnderFaul
             call = held_calls.longest(fault.id, met, start, end)
             held += [call] if call and (fault.service or run.target.name) not in workers else []
     intervals = [int(state.every * NS) for state in run.journeys]
-    journeys = held_calls.waiting_journeys(held, run.all_passes, intervals) if intervals else {}
+    journeys = (
+        held_calls.waiting_journeys(held, recorded.sent(run.all_passes), intervals) if intervals else {}
+    )
     names = {fault: run.journeys[i].name for fault, i in journeys.items()}
     return [
         replace(each, waiting_journey=names.get(each.fault, ""), ports=ports.get(each.fault, ()))
@@ -102,7 +105,7 @@ def _step(run: Recording, fault: Fault) -> Step | None:
 
 def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[CallsUnderFault, _Load | None]:
     start, end = _period(run, fault)
-    meters, passes = log.between(fault.service, to), run.all_passes
+    meters, passes = log.between(fault.service, to), recorded.sent(run.all_passes)
     calls = calls_of(meters)
     figures = CallsUnderFault(
         fault.id,
@@ -146,7 +149,7 @@ def _measure(run: Recording, log: CallLog, fault: Fault, to: str) -> tuple[Calls
 
 def _of_journeys(run: Recording, meters: Sequence[Metered], start: int, end: int) -> Iterator[CallsOfJourney]:
     """Where passes overlap, all calls count for the only journey that usually makes any."""
-    calls, passes = calls_of(meters), run.all_passes
+    calls, passes = calls_of(meters), recorded.sent(run.all_passes)
     before = of_lone_passes(calls, passes, run.ns(0), run.first_injection)
     during = of_lone_passes(calls, passes, start, end)
     usual = {i: typical(counts) for i, counts in before.items()}

@@ -19,6 +19,7 @@ from engine.judge.readings import Readings, of_node
 from engine.judge.recording import Instrument, Recording, subject
 from engine.judge.recovery import Outage, Recovery, availability, in_time, outages, steady_from
 from engine.verdict import Judgement, Verdict
+from engine.wire._silence import read_blind_spots
 
 Recoveries = Mapping[str, Sequence[Recovery]]  # by the name of the probe, one for each fault
 STEADY_AT_END, RESPONSIVE = "probes recovered", "responsive"
@@ -31,7 +32,10 @@ MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may ha
 def recoveries(run: Recording, state: Instrument) -> list[Recovery]:
     """How the probe of `state` saw the service take each fault."""
     unsettled = _unsettled_until(run, state) if isinstance(state, JourneyState) else ()
-    return _recoveries(run, run.readings[state.name], state.tolerance, unsettled)
+    measured = _recoveries(run, run.readings[state.name], state.tolerance, unsettled)
+    spots = read_blind_spots(run.directory, state.name)
+    timeout = state.timeout if isinstance(state, SteadyState) else state.journey.timeout
+    return [recovery.with_blind_spots(taken, spots, int(timeout * NS)) for taken in measured]
 
 
 def _unsettled_until(run: Recording, journey: JourneyState) -> list[int]:
@@ -134,6 +138,7 @@ def _figures(
         time_to_recover_from_healed=None if worst.from_healed is None else _seconds(after_rollback),
         recovered_at=None if worst.back is None else run.at(worst.back),
         uncertainty=_seconds(worst.uncertainty),
+        held_back=round(worst.held_back / NS, 6),
     )
 
 

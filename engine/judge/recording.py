@@ -211,10 +211,9 @@ class Recording:
 
     def passes_begun(self, start: int, end: int) -> dict[str, int]:
         """How many passes of each journey began in that time."""
-        due = self.all_passes["scheduled"]
-        counts = np.bincount(
-            self.all_passes["probe"][(due >= start) & (due < end)], minlength=len(self.journeys)
-        )
+        passes = recorded.sent(self.all_passes)
+        due = passes["scheduled"]
+        counts = np.bincount(passes["probe"][(due >= start) & (due < end)], minlength=len(self.journeys))
         return {state.name: int(count) for state, count in zip(self.journeys, counts, strict=True)}
 
     @cached_property

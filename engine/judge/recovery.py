@@ -50,6 +50,7 @@ class Recovery:
     longest: int | None = None
     over: int | None = None
     back: int | None = field(default=None, compare=False)  # when `longest` ended
+    held_back: int = 0  # the part of `uncertainty` in which checks were held back
 
 
 @dataclass(frozen=True)
@@ -249,6 +250,14 @@ def after_last_rollback(
     steady = healed + recovery.from_healed
     last = max(end for _, end in windows if end is not None and end <= steady)
     return replace(recovery, from_healed=steady - last)
+
+
+def with_blind_spots(recovery: Recovery, spots: Sequence[tuple[int, int]], timeout: int) -> Recovery:
+    """Widens the uncertainty if the service recovered between two checks that were far apart."""
+    back = recovery.back or 0
+    widths = [end - start for start, end in spots if end <= back <= end + timeout]
+    more = max([0, *(width - recovery.uncertainty for width in widths)])
+    return replace(recovery, uncertainty=recovery.uncertainty + more, held_back=more)
 
 
 def _recovery_spans(

@@ -172,7 +172,7 @@ class Recovery(JsonObject):
     availability: Annotated[float | None, "share of good checks, from 0 to 1"] = None
     outages: tuple[Outage, ...] = ()
     worst_outage: Annotated[float | None, "the longest duration; null also where one did not end"] = None
-    uncertainty: Annotated[float | None, "of the times above: the time between two checks"] = None
+    uncertainty: Annotated[float | None, "of the times above: the time between two checks that were sent"] = None
     request: Annotated[str, "what the probe asks, as in `GET /health`"] = ""
     own_wait: Annotated[float, "of the outages: chaosboard waited for a supervisor. Not recovery time"] = 0.0
     journey: Annotated[bool, "whether `probe` is the name of a journey, whose checks are its passes"] = False
@@ -183,6 +183,14 @@ class Recovery(JsonObject):
         False
     )
     at_least: Annotated[float | None, "the part of a recovery time in doubt that is certain"] = None
+    held_back: Annotated[
+        float, "the part of `uncertainty` in which checks of a silent service were held back"
+    ] = 0.0
+
+    @property
+    def interval(self) -> float:
+        """The usual time between two checks; 0 if it is unknown."""
+        return (self.uncertainty or 0.0) - self.held_back
 
     @property
     def in_words(self) -> str:

@@ -145,6 +145,7 @@ class Probe(ABC):
         tuple[str, ...]
     ] = ()  # modules that are imported before the first check's timeout begins
     connects: ClassVar[bool] = True  # to the node's address
+    _leaves_work: ClassVar[bool] = True  # a check that timed out may still wait at the node
     indirect: ClassVar[bool] = False  # it shows that the service runs, not what its users get
     is_kind: ClassVar[bool] = True  # a service can be of this kind, so the probe needs no parameters
     usual_every: ClassVar[float] = 0.1  # seconds, where an experiment gives none

@@ -29,6 +29,7 @@ class Dns(Probe):
     )
     nodes: str = nodes_param()
     libraries: ClassVar[tuple[str, ...]] = ("dns.message",)
+    _leaves_work: ClassVar[bool] = False
 
     def __post_init__(self) -> None:
         if not self.type.isalnum():

@@ -2,6 +2,7 @@ import asyncio
 import time
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from typing import ClassVar
 
 from engine import kinds
 from engine.probes import GOOD, Probe, Reading, Session, nodes_param, unanswered
@@ -25,6 +26,7 @@ class Tcp(Probe):
     """Open a TCP connection, with TLS if configured, and close it."""
 
     nodes: str = nodes_param()
+    _leaves_work: ClassVar[bool] = False
 
     @property
     def needs_port(self) -> bool:

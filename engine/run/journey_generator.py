@@ -12,6 +12,7 @@ import contextlib
 import os
 import sys
 import traceback
+from collections import defaultdict
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -26,10 +27,10 @@ from engine.errors import EngineError, _TimedOut
 from engine.experiment import Pace
 from engine.experiment import journeys as documents
 from engine.garbage import keep_pauses_short
-from engine.journeys import TIMEOUT, Journey, recorded
-from engine.journeys._passes import burst_log, capacity_search, logins, rate_limits, timeouts, trails
+from engine.journeys import RATE, TIMEOUT, Journey, recorded
+from engine.journeys._passes import brakes, burst_log, capacity_search, logins, rate_limits, timeouts, trails
 from engine.journeys.player import Pass, Progress
-from engine.journeys.recorded import ACKNOWLEDGED, UNMEASURED, RequestCost
+from engine.journeys.recorded import ACKNOWLEDGED, HELD_BACK, UNMEASURED, RequestCost
 from engine.journeys.sending import User
 from engine.json_object import Json
 from engine.proxy import file_limit
@@ -45,6 +46,7 @@ from engine.run.ticker import LEAD_IN_NS, Ticker
 from engine.samples import Status, Writer
 from engine.target import Target, TargetDocument
 from engine.text import join
+from engine.wire._silence import Server, write_blind_spot
 
 if TYPE_CHECKING:
     from engine.run._call_sweep.sweep import Sweep
@@ -85,6 +87,7 @@ class JourneyGenerator:
         self._tracks = [
             Track(i, journey, services, directory, secrets_pipe, state) for i, journey in enumerate(journeys)
         ]
+        self._engage_brakes()
         self._pace = pace
         self._healing = _own_resets.Healing(reset)
         speed = loop.MAX_SPEED_UP if pace and pace.closed_loop else 1
@@ -110,6 +113,14 @@ class JourneyGenerator:
         self._early: asyncio.Task[None] | None = None
         self._sweep: Sweep | None = None
         self._sweeping: asyncio.Task[None] | None = None
+
+    def _engage_brakes(self) -> None:
+        """A surge, or a rate above the default, is load that the user has asked for. It is never held back."""
+        servers: brakes.Servers = defaultdict(Server)
+        for player in (track.player for track in self._tracks):
+            if self._rate_factor <= 1 and player.journey.rate <= RATE:
+                note = partial(write_blind_spot, self._directory, player.journey.name)
+                player.context.brakes.engage(servers, note)
 
     def await_redelivery(self, seconds: float) -> None:
         for effect in (effect for track in self._tracks for effect in track.effects):
@@ -148,6 +159,7 @@ class JourneyGenerator:
             for track in self._tracks:
                 track.failures.faults_changed(message["faults_changed"])
                 track.answers.faults_changed()
+                track.player.context.brakes.ease()
             for resender in self._resenders.values():
                 resender.faults_changed(message["faults_changed"])
         elif "faults_begin" in message:
@@ -424,14 +436,16 @@ class JourneyGenerator:
         outcome = await track.player.play(mark, trail=trail, progress=(progress := Progress()))
         took = self._look_at_clock() - scheduled
         held_up = 2 * (self._stalled - stalled) > took and outcome.status is not Status.BAD
-        self._record(track, scheduled, took, outcome, UNMEASURED if held_up else 0)
+        is_unsent = outcome.status is Status.TIMEOUT and not trail.request
+        flags = (UNMEASURED if held_up else 0) | (HELD_BACK if is_unsent else 0)
+        self._record(track, scheduled, took, outcome, flags)
         del self._open[asyncio.current_task()]  # type: ignore[arg-type]  # this runs in a task
         self._closed_loop.note(track, scheduled, took, outcome)
         if trail.steps:
             track.answers.add(scheduled, scheduled + took, trail.steps)
             trail.steps = None
         track.failures.note_blame(scheduled, scheduled + took, outcome, trail)
-        if not (outcome.ok or held_up):
+        if not (outcome.ok or held_up or is_unsent):
             if track in self._resenders:
                 self._resenders[track].add(scheduled, outcome, trail, progress)
             track.failures.add(scheduled, scheduled + took, outcome, trail)

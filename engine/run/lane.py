@@ -1,4 +1,7 @@
-"""One probe at one node, open loop: a check that is due begins, however long the earlier ones take."""
+"""One probe at one node, open loop: a check that is due begins, however long the earlier ones take.
+
+Only at a silent node are checks held back. One that is still held back at its timeout has timed out.
+"""
 
 import asyncio
 from collections import deque
@@ -8,6 +11,7 @@ from typing import Protocol
 from engine.clock import NS, now_ns
 from engine.probes import Reading, Session, too_late
 from engine.samples import Status
+from engine.wire._silence import Brake
 
 
 class Sink(Protocol):
@@ -83,7 +87,16 @@ class Deadlines:
 class Lane:
     """One probe at one node. Any number of checks may be open."""
 
-    def __init__(self, session: Session, writer: Sink, probe: int, node: int, deadlines: Deadlines) -> None:
+    def __init__(
+        self,
+        session: Session,
+        writer: Sink,
+        probe: int,
+        node: int,
+        deadlines: Deadlines,
+        brake: Brake | None = None,
+    ) -> None:
+        self.brake = brake or Brake(deadlines.timeout_ns / NS, share=0.0)
         self.session = session
         self.writer = writer
         self.probe = probe
@@ -98,6 +111,7 @@ class Lane:
     def move(self, session: Session) -> None:
         """Makes all further checks with `session`; those that are open end as they would have."""
         old, self.session = self.session, session
+        self.brake.ease()
         self._loop.call_later(self.deadlines.timeout_ns / NS, self._close_session, old)
 
     def _close_session(self, session: Session) -> None:
@@ -107,10 +121,14 @@ class Lane:
 
     def fire(self, scheduled: int) -> None:
         check = _Check(self, scheduled)
-        check.task = task = self._loop.create_task(self.session.look())
+        check.task = task = self._loop.create_task(self._look())
         task.add_done_callback(check.finished)
         self.open[check] = None
         self.deadlines.add(check)
+
+    async def _look(self) -> Reading:
+        turn = await self.brake.turn()
+        return await self.brake.send(turn, self.session.look(), _was_sent)
 
     def oldest_open(self) -> int | None:
         """When the oldest open check was due."""
@@ -122,3 +140,8 @@ class Lane:
         for check in self.open:
             if check.task:
                 check.task.cancel()
+        self.brake.close()
+
+
+def _was_sent(reading: Reading) -> bool:
+    return reading.status is not Status.OVERLOAD

@@ -15,6 +15,7 @@ from engine.errors import EngineError
 from engine.probes import ODD_ANSWER, Leads, Probe, View
 from engine.target import Target
 from engine.wire import WireError
+from engine.wire._silence import Brake
 
 TIMEOUT = 1.0  # seconds
 LAG_INTERVAL_NS = 50_000_000  # between two written lags of a node
@@ -29,6 +30,7 @@ class LeaderWatch:
         self._options: Mapping[str, str] = {}
         self._is_paused = False
         self._sessions = [_leads(probe, session) for session in map(probe.session, target.nodes)]
+        self._brakes = [Brake(TIMEOUT) for _ in self._names]
         self._tasks: list[asyncio.Task[None] | None] = [None] * len(self._names)
         self._late: dict[int, asyncio.Task[View | None]] = {}  # by node: see `_view_in_time`
         # (monotonic ns, view)
@@ -46,6 +48,11 @@ class LeaderWatch:
         """Asks and writes nothing until `begin`."""
         self._is_paused = True
 
+    def ease(self) -> None:
+        """Asks silent nodes at the full rate again."""
+        for brake in self._brakes:
+            brake.ease()
+
     def begin(self, target: Target, options: Mapping[str, str]) -> None:
         """Watches the leader of the data that these options of the connection name."""
         self._options, self._is_paused = options, False
@@ -57,6 +64,8 @@ class LeaderWatch:
         for i in moved:
             for task in filter(None, [self._tasks[i], self._late.pop(i, None)]):
                 task.cancel()
+            self._brakes[i].close()
+            self._brakes[i] = Brake(TIMEOUT)
             self._sessions[i] = _leads(self._probe, self._probe.session(target.nodes[i]))
         self._node_of = _names_of(target)
 
@@ -68,8 +77,9 @@ class LeaderWatch:
                 self._tasks[i] = asyncio.get_running_loop().create_task(self._ask(i))
 
     async def _view(self, i: int) -> View | None:
+        turn = await self._brakes[i].turn()
         try:
-            return await self._sessions[i].view()
+            return await self._brakes[i].send(turn, self._sessions[i].view())
         except (WireError, TimeoutError, *ODD_ANSWER):
             return None
 

@@ -17,6 +17,7 @@ from engine.inspection.checks import TIMEOUT as TIMEOUT
 from engine.inspection.checks import health_of
 from engine.probes import ODD_ANSWER, Leads, Probe, Reading, Session, View
 from engine.probes._checks import node_checks
+from engine.run._check_brakes import brake_for
 from engine.run._roles import Roles
 from engine.run.lane import Deadlines, Lane
 from engine.samples import Status
@@ -115,7 +116,10 @@ class _Service:
         self._max_open = MAX_OPEN + math.ceil(timeout / MIN_DISTANCE + timeout / interval)
         self._checked = self._target.nodes_and_entry
         self._sessions = [_NodeSession(probe, node, timeout, interval <= MAX_IDLE) for node in self._checked]
-        self._lanes = [Lane(session, self, 0, i, deadlines) for i, session in enumerate(self._sessions)]
+        self._lanes = [
+            Lane(session, self, 0, i, deadlines, brake_for(probe, interval, timeout))
+            for i, session in enumerate(self._sessions)
+        ]
         self._open: dict[int, list[NodeCheck | None]] = {}  # by when the check began
         self._unplanned: set[int] = set()
         self.checked_at = 0  # monotonic ns

@@ -18,6 +18,7 @@ from engine.parameters import dump
 from engine.probes import leadership_of
 from engine.run import _instrument_forks
 from engine.run.observer_specs import LeaderSpec, LoadSpec, ObserverSpec, ProberSpec, ProbeSpec
+from engine.run.window import FaultWindow
 from engine.target import Target
 
 START_TIMEOUT = 60.0  # seconds for each of them to say that it is ready, also on a busy machine
@@ -175,6 +176,7 @@ class Observers:
         self.load: Child | None = None
         self.leader_options: dict[str, str] = {}  # see `Dataset.leader_options`
         self._waiting: Child | None = None  # the prober, before it has begun
+        self._fault_states: list[str] = []
 
     def warm_up(self, state: Path) -> Child:
         """Starts the prober's process, so that it loads while the run checks the services."""
@@ -237,6 +239,13 @@ class Observers:
         for child in (self.prober, self.load):
             if child:
                 child.follow(service)
+
+    def follow_faults(self, windows: Iterable[FaultWindow]) -> None:
+        """Tells the prober when a fault has changed its state, since a silent node may answer again then."""
+        states = [window.state for window in windows]
+        if self.prober and states != self._fault_states:
+            self._fault_states = states
+            self.prober.tell({"faults_changed": True})
 
     def check(self) -> None:
         """Raises EngineError where one of them has died."""

@@ -2,9 +2,9 @@
 
     python -m engine.run.prober     (its spec is the first line of its standard input)
 
-It writes samples.bin with its strings, leaders.jsonl, stalls.jsonl, sampled.jsonl and untested.jsonl into the spec's
-directory, says `ready` after the first answers and `done` at the end. `stop` ends it after the open checks; the end
-of its input ends it at once.
+It writes samples.bin with its strings, leaders.jsonl, stalls.jsonl, sampled.jsonl, untested.jsonl and
+blind-spots.jsonl into the spec's directory, says `ready` after the first answers and `done` at the end. `stop` ends it
+after the open checks; the end of its input ends it at once.
 
 Checks are due at random moments in the first part of each interval. At equal distances they would always
 get the same turn of a balancer, and the other clients the others.
@@ -29,6 +29,7 @@ from engine.parameters import build
 from engine.probes import REGISTRY, Probe
 from engine.probes._checks import node_checks
 from engine.run import untested
+from engine.run._check_brakes import brake_for
 from engine.run.balance_watch import INTERVAL as BALANCE_INTERVAL
 from engine.run.balance_watch import BalanceWatch
 from engine.run.lane import Deadlines, Lane, Sink
@@ -39,6 +40,7 @@ from engine.run.ticker import LEAD_IN_NS, Ticker
 from engine.samples import AT_ENTRY, SAMPLED_FILE, Writer
 from engine.target import Node, Target, TargetDocument
 from engine.target.clients import refuse_forbidden
+from engine.wire._silence import write_blind_spot
 
 FLUSH_INTERVAL = 0.05  # seconds, at most
 JITTER = 0.25  # part of an interval
@@ -78,13 +80,15 @@ class Prober:
             service = services[row.get("service", "")]
             nodes = service.nodes
             sink = self._sink if probe.per_node else _ForAllNodes(self._sink, len(nodes))
+            note = partial(write_blind_spot, directory, row["name"])
+            brake = partial(brake_for, probe, float(row["every"]), float(row["timeout"]), note)
             lanes = [
-                Lane(_session(probe, node, deadlines), sink, i, n, deadlines)
+                Lane(_session(probe, node, deadlines), sink, i, n, deadlines, brake())
                 for n, node in enumerate(nodes if probe.per_node else nodes[:1])
             ]
             self._places += [(lane, probe, service.name, n) for n, lane in enumerate(lanes)]
             if row.get("entry") and (entry := service.entry_node):
-                lanes.append(Lane(_session(probe, entry, deadlines), sink, i, AT_ENTRY, deadlines))
+                lanes.append(Lane(_session(probe, entry, deadlines), sink, i, AT_ENTRY, deadlines, brake()))
             self.lanes += lanes
             self._schedules.append((partial(self._fire, lanes), round(float(row["every"]) * NS), JITTER))
         if leader := spec.get("leader"):
@@ -106,11 +110,16 @@ class Prober:
             lane.fire(scheduled)
 
     def handle(self, message: Any) -> None:
-        """The parent pauses, resumes or orders checks, directs the leader watch, or sends a service whose nodes have moved."""
+        """The parent pauses, resumes or orders checks, directs the leader watch, or reports a change of faults or nodes."""
         if "paused" in message:
             self._is_paused = message["paused"]
         elif "check_now" in message:
             self._fire(self.lanes, now_ns())
+        elif "faults_changed" in message:
+            for lane in self.lanes:
+                lane.brake.ease()
+            if self.watch:
+                self.watch.ease()
         elif "leader_options" in message:
             if self.watch:
                 self.watch.begin(self._services[self.target.name], message["leader_options"])

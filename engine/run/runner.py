@@ -567,6 +567,7 @@ class _Run:
             bursts.follow(self.injector.windows, began)
             self.injector.tick(began)
             self.journeys.follow_faults(self.injector.windows)
+            self.observers.follow_faults(self.injector.windows)
             self.early_ends.follow(self.injector.windows)
             self.tick()
             for window in self.injector.may_end_early():

@@ -78,7 +78,7 @@ class RunRecord:
 
     def _journeys(self) -> tuple[Journey, ...]:
         """The result names them all. A stored experiment lacks those of its services."""
-        intervals = {probe.probe: probe.uncertainty for probe in self.result.probes}
+        intervals = {probe.probe: probe.interval for probe in self.result.probes}
         polling = {each.name for each in self.experiment.journeys if any(step.poll for step in each.steps)}
         return tuple(
             Journey(

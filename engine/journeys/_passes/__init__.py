@@ -2,6 +2,7 @@
 
 __all__ = [
     "answer_log",
+    "brakes",
     "burst_log",
     "capacity_search",
     "effect_requirements",

@@ -75,7 +75,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         if not recovery.broken:
             yield Judgement(name, Verdict.HELD, "No outage for users", measured="no outage")
         elif took is not None:
-            yield timed(name, words, took, limit)
+            yield timed(name, words, took, limit, recovery.held_back)
         elif result.ending == "finished":
             waited = text.limit(run.waited_for_recovery, "duration")
             line = f"Users were still affected {waited} after the rollback"
