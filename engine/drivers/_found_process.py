@@ -13,12 +13,13 @@ from engine.drivers import Driver, _starting
 from engine.drivers._heirs import Heirs, heirs
 from engine.drivers._processes import not_running, why_not_working
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import _footprints, processes, respawn, successors, under_exec
+from engine.host import _footprints, listening, processes, respawn, successors, under_exec
 from engine.host._processes import host_snapshot
+from engine.host._sockets import address_owners
 from engine.host.managers import patroni, pm2
-from engine.host.processes import Identity, describe, holder, identity, status
+from engine.host.processes import Identity, describe, identity, status
 from engine.parameters import param
-from engine.target import Node
+from engine.target import Node, split_address
 from engine.target.capabilities import Captured
 from engine.text import uncapitalize
 
@@ -26,7 +27,7 @@ PID_FILE_START = 256  # bytes that are read
 MAX_PID = 2**22  # the limit of Linux
 TRACE_ROOM = 4096  # bytes by which the trace of a process may grow on a full disk
 FOUND_MAX_AGE = 2.0  # seconds for which a process that lives is not searched for again
-_last_found: dict[str, tuple[float, Identity]] = {}  # by driver: when (monotonic seconds), and the process
+_last_found: dict[str, tuple[float, Identity]] = {}  # by node: when (monotonic seconds), and the process
 
 
 @dataclass(frozen=True)
@@ -34,7 +35,9 @@ class FoundProcess(Driver):
     """The parameters of the process driver, and the process that they mean now."""
 
     pid_file: str = param("", help="File that contains the process ID.")
-    port: int | None = param(None, help="TCP port that the process listens on.", least=1, most=65535)
+    port: int | None = param(
+        None, help="TCP port that the process listens on, at the node's address.", least=1, most=65535
+    )
     match: str = param("", help="Part of the command line that matches only this process.")
     pid: int | None = param(None, help="Current process ID.", least=1)
     command: list[str] = param(
@@ -63,15 +66,14 @@ class FoundProcess(Driver):
 
     def find(self, node: Node) -> int:
         """The pid of the node's process; raises Unreachable where it does not run."""
-        return under_exec.wrapper_of(self._find())
+        return under_exec.wrapper_of(self._find(node))
 
     @host_snapshot.once
-    def _find(self) -> int:
+    def _find(self, node: Node) -> int:
         if self.pid is not None:
             return self._by_pid(self.pid)
         if self.port is not None:
-            if (pid := holder(self.port)) is None:
-                raise Unreachable(f"No process on this host listens on port {self.port}.", "Start it first.")
+            pid = _listener(node, self.port)
             return pm2.instance_at(pid, self.port) or processes.main_process(pid)
         if self.match:
             return self._matching()
@@ -92,7 +94,7 @@ class FoundProcess(Driver):
         return _footprints.of_processes(pids)
 
     def why_not_running(self, node: Node) -> str:
-        key = f"{state.root()} {self}"
+        key = f"{state.root()} {self} {node.own_address}"
         found_at, process = _last_found.get(key, (0.0, None))
         if process is None or status(process) == "gone" or time.monotonic() - found_at > FOUND_MAX_AGE:
             _last_found.pop(key, None)
@@ -193,12 +195,16 @@ class FoundProcess(Driver):
 
     def _still_starting(self, captured: Captured) -> int:
         """The successor that `_note` has recorded, before it has its port or its title; 0 where there is none."""
-        process = _starting.noted(self)
+        process = _starting.noted(self._starting_key(captured))
         if process is None or process["started"] <= captured["family"][0]["started"]:
             return 0
         if status(process) != "gone":
             return process["pid"]
         return _starting.left_by(process) if self.restart_command else 0
+
+    def _starting_key(self, captured: Captured) -> object:
+        """Nodes with the same port differ in their address. Records of earlier versions have none."""
+        return (self, captured["address"]) if self.port and "address" in captured else self
 
     def _note(self, captured: Captured, new: Identity) -> None:
         """Records that `new` runs in the place of the captured process, where `find` would not see it."""
@@ -209,9 +215,36 @@ class FoundProcess(Driver):
         elif captured.get("pid_file_patience"):
             _starting.note(self._file(), new)
         elif self.port or self.match:
-            _starting.note(self, new)
+            _starting.note(self._starting_key(captured), new)
         else:
             respawn.write_pid(self._file(), new["pid"])
+
+
+def _listener(node: Node, port: int) -> int:
+    """Returns the process that listens on `port` at the node's host. Raises Refused or Unreachable.
+
+    If the node has no address on this host, or another port, a server at any address counts if it is the only one.
+    """
+    host, own_port = node.own_endpoint
+    ips = address_owners.local_ips(host)
+    servers = {pid for ip in ips if (pid := address_owners.server_at(ip, port))}
+    if not servers and not (ips and port == own_port):
+        everywhere = listening.addresses(processes.listeners(port))
+        hosts = {at[0] for at in map(split_address, everywhere) if at[1] == port}
+        servers = {pid for ip in hosts if (pid := address_owners.server_at(ip, port))}
+    if len(set(map(processes.main_process, servers))) > 1:
+        raise Refused(
+            f"Several servers listen on port {port}: {'; '.join(map(describe, sorted(servers)))}.",
+            f"Enter the IP address of {node.name}, or use pid_file instead of port.",
+        )
+    if servers:
+        return min(servers)
+    if processes.listeners(port):
+        raise Unreachable(
+            f"No process listens at {node.own_address}. The server with port {port} has another address.",
+            "Start the node, or correct its address.",
+        )
+    raise Unreachable(f"No process on this host listens on port {port}.", "Start it first.")
 
 
 def _is_unreadable(file: Path) -> bool:

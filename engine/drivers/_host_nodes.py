@@ -65,19 +65,24 @@ class Servers(Selector):
                 with suppress(psutil.Error):  # it ended meanwhile, or belongs to another user
                     line = " ".join(psutil.Process(pid).cmdline())
                     if pid not in servers and self.match in line and not listening.is_protected(pid, holders):
-                        servers[pid] = _server(pid, port, alone=len(eldest) == 1)
+                        servers[pid] = _server(pid, port, known, alone=len(eldest) == 1)
         return _with_ended(servers.values(), known)
 
 
-def _server(pid: int, port: int, *, alone: bool) -> Node:
-    """The node of a process; `alone` if no other one listens on its port, at another address."""
+def _server(pid: int, port: int, known: Sequence[Node], *, alone: bool) -> Node:
+    """Returns the node of a process. It is `alone` if no other one listens on its port, at another address.
+
+    A known node keeps its name when such a neighbor starts or ends.
+    """
     address = next(
         (a for a in listening.addresses([pid]) if split_address(a)[1] == port), f"127.0.0.1:{port}"
     )
     program = psutil.Process(pid).name().rstrip("0123456789.")  # python3.11 may be python3.12 tomorrow
-    if alone:
-        return Node(f"{program}-{port}", address, control="process", control_params={"port": port})
-    return Node(f"{program}-{address}", address, control="process", control_params={"pid": pid})
+    by_port, by_address = f"{program}-{port}", f"{program}-{address}"
+    addresses = {node.name: node.address for node in known}
+    keeps_plain_name = addresses.get(by_port) == address
+    name = by_port if keeps_plain_name or (alone and by_address not in addresses) else by_address
+    return Node(name, address, control="process", control_params={"port": port})
 
 
 def _with_ended(found: Iterable[Node], known: Iterable[Node]) -> tuple[Node, ...]:

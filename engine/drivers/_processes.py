@@ -1,13 +1,12 @@
 """What the drivers of this host's processes share."""
 
 import time
-from collections.abc import Callable, Set
+from collections.abc import Callable
 
 import psutil
 
 from engine._causes import Cause
-from engine.host import ports, processes
-from engine.target import Node, split_address
+from engine.host import processes
 
 
 def wait_until(done: Callable[[], object], seconds: float, interval: float = 0.01) -> bool:
@@ -35,24 +34,3 @@ def why_not_working(process: processes.Identity) -> str:
     if word == "gone":
         return not_running()
     return "paused" if word == psutil.STATUS_STOPPED or processes.is_frozen(process["pid"]) else ""
-
-
-def why_not_node(node: Node, kind: str, name: str, pids: Set[int]) -> str:
-    """Why the process or unit (`kind`) called `name`, with these `pids`, is not the node; "" where it may be.
-
-    Its address must be on this host, and no other process may hold its port. A unit that listens nowhere has none.
-    """
-    if node.absent or node.portless:
-        return ""
-    host, port = split_address(node.own_address)
-    if not processes.is_this_host(host):
-        return f"{node.name} is at {host}, which is not this host; its {kind} cannot be controlled from here."
-    # If these processes hold the port, no other process needs to be read.
-    if port in ports.held_by(pids, ports.sockets("self", ports.TCP)):
-        return ""
-    holders = processes.listeners(port)
-    if holders and not holders & pids:  # it may have begun to listen since the last look
-        holders = processes.listeners(port, anew=True)
-    if holders and not holders & pids:
-        return f"Port {port} is used by {processes.describe(min(holders))}, not by {name}."
-    return ""

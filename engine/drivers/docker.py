@@ -21,6 +21,7 @@ from engine.drivers._docker import (
     refusals,
     resources,
     swarm,
+    victim_check,
 )
 from engine.drivers._docker import engine as containers
 from engine.drivers._docker.engine import ACT_TIMEOUT, READ_TIMEOUT
@@ -75,7 +76,7 @@ class Docker(Driver):
                 why = refusals.why_not_inject(attrs, url)
                 if why or node.portless:
                     return why
-                return refusals.why_not_at(api, attrs, node.own_endpoint[0])
+                return victim_check.why_not_node(api, attrs, self._url(), node)
         except EngineError as error:
             return str(error)
 
@@ -219,6 +220,7 @@ class Docker(Driver):
             return {
                 **captured,
                 "task": task,
+                "may_answer_when_down": bool(task),  # Swarm passes connections on to the other tasks
                 "guests": along,
                 "why_not_restart": next(filter(None, whys), ""),
             }

@@ -30,6 +30,7 @@ from engine.drivers._kubernetes import (
     rights,
     rollout,
     services,
+    victim_check,
 )
 from engine.drivers._kubernetes import exec as commands
 from engine.drivers._kubernetes import scale as scaling
@@ -170,7 +171,7 @@ class Kubernetes(Driver):
             self._cluster.resolved()  # refuses a changed context, even if another one leads to the cluster
             pod = self._victim(api, node)
             self._container(pod, node)
-            return pods.why_not_at(api, pod, node.own_endpoint[0])
+            return victim_check.why_not_at(api, pod, node.own_endpoint[0])
         except EngineError as error:
             return str(error)
 
@@ -258,10 +259,14 @@ class Kubernetes(Driver):
     def capture(self, node: Node) -> Captured:
         def read(api: Api, pod: Object) -> Captured:
             container = self._container(pod, node)
+            # A pod at its own address answers before the API reports it back. One of a workload has siblings.
+            has_siblings = bool(self.selector or self.workload)
+            may_answer = has_siblings or victim_check.has_address(pod, node.own_endpoint[0])
             return coming_back.capture(api, pod) | {
                 "container": container,
                 "container_id": containers.running_id(pod, container),
                 "why_not_restart": coming_back.why_not_allowed(api, pod),
+                "may_answer_when_down": may_answer,
             }
 
         return self._capture(node, read)

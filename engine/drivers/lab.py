@@ -46,7 +46,7 @@ class Lab(Process):
         seat = record.seat_at(node.host or self.at)
         if not seat or seat == CLIENTS:
             return f"{node.address or node.name} is not a node of the lab {self.lab}."
-        return ""
+        return super()._why_not_node(node, pid)
 
     def _start(self, captured: Captured, how: respawn.Launch) -> Identity:
         """Starts the process in the namespaces of the node, not in those of the process that rolls back."""

@@ -29,8 +29,8 @@ from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._found_process import TRACE_ROOM as TRACE_ROOM
 from engine.drivers._found_process import FoundProcess
 from engine.drivers._host_nodes import Servers
-from engine.drivers._local import process_limits, systemctl
-from engine.drivers._processes import wait_until, why_not_node
+from engine.drivers._local import process_limits, systemctl, victim_check
+from engine.drivers._processes import wait_until
 from engine.drivers._rejoining import start_settings
 from engine.drivers._started_output import keep_masked_end
 from engine.errors import EngineError, Refused, Unreachable
@@ -111,16 +111,13 @@ class Process(FoundProcess):
 
     @host_snapshot.once
     def _why_not_node(self, node: Node, pid: int) -> str:
-        """Why the process is not the node: another process holds the port of the node's address."""
-        if networks.elsewhere(pid):
-            return ""  # its addresses and ports are those of another network
-        pids = {process["pid"] for process in processes.tree(pid)}
-        if not why_not_node(node, "process", "", pids):  # masking its command line takes time
+        """Returns why the process is not the one that serves the node's address, or ""."""
+        pids = [process["pid"] for process in processes.tree(pid)]
+        if not victim_check.why_not_node(node, "process", "", pids):  # masking its command line takes time
             return ""
         manager = managers.find(pid)
-        return why_not_node(
-            node, "process", describe(pid), pids | (manager.listeners() if manager else set())
-        )
+        listeners = manager.listeners() if manager else ()
+        return victim_check.why_not_node(node, "process", describe(pid), [*pids, *listeners])
 
     def victim(self, node: Node) -> str:
         try:
@@ -223,6 +220,10 @@ class Process(FoundProcess):
             "supervisord": None if launch or manager else supervisord.find(pid),
             "dependents": along,
             "kind": node.kind,
+            "address": node.own_address,
+            "may_answer_when_down": victim_check.is_one_of_several(
+                node, pid, manager.listeners() if manager else ()
+            ),
             "pid_file_patience": _pid_files.patience(self._file(), family[0]) if self.pid_file else 0.0,
         }
 
@@ -239,7 +240,8 @@ class Process(FoundProcess):
         followers = _former_leaders.capture(node, peers, pid)
         if not self.restart_command and not captured["unit"][1]:  # else people have said who starts it
             _former_leaders.refuse_unseen_standbys(node, pid, followers)
-        return followers | self._capture_rejoining(node, peers, captured)
+        others = {"other_servers": victim_check.other_servers(node, captured["family"])}
+        return followers | others | self._capture_rejoining(node, peers, captured)
 
     def _capture_rejoining(self, node: Node, peers: Sequence[Node], captured: Captured) -> Captured:
         how = captured["how"]
@@ -464,7 +466,8 @@ class Process(FoundProcess):
             return self._managed(manager.current(captured), captured)
         with contextlib.suppress(EngineError):
             pid = self._recorded(self.pid) if self.pid else self.find(node)
-            if pid and pid not in {process["pid"] for process in captured["family"]}:
+            is_other = pid and identity(pid) in captured.get("other_servers", ())
+            if pid and not is_other and pid not in {process["pid"] for process in captured["family"]}:
                 return pid
         while "place" in captured and (successor := self._successor(captured["place"])):
             with contextlib.suppress(Unreachable):  # it has just gone to the background: its child is next

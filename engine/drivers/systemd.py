@@ -15,13 +15,13 @@ from engine.drivers import Driver, Life, Selector, _rejoining
 from engine.drivers import _bare_databases as databases
 from engine.drivers import _systemd_dependents as dependents
 from engine.drivers._host_nodes import Units
-from engine.drivers._local import systemctl
+from engine.drivers._local import systemctl, victim_check
 from engine.drivers._logs import journal
 from engine.drivers._logs.stream import LogStream
-from engine.drivers._processes import not_running, wait_until, why_not_node, why_not_working
+from engine.drivers._processes import not_running, wait_until, why_not_working
 from engine.drivers._rejoining import start_settings
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host import _footprints, _resources, group_limits, networks, processes
+from engine.host import _footprints, _resources, group_limits, processes
 from engine.host.processes import Identity, identity, status
 from engine.parameters import param
 from engine.target import Node
@@ -351,10 +351,8 @@ def _why_not_stop(unit: dict[str, str]) -> str:
 
 
 def _why_not_node(node: Node, unit: str, pids: list[int]) -> str:
-    """Why the unit is not the node: another process holds the port of the node's address."""
-    if pids and networks.elsewhere(pids[0]):
-        return ""  # its addresses and ports are those of another network
-    return why_not_node(node, "unit", unit, {1, *pids})  # 1: systemd itself may listen for the unit
+    """Returns why the unit is not the one that serves the node's address, or ""."""
+    return victim_check.why_not_node(node, "unit", unit, [*pids, 1])  # systemd itself may listen for the unit
 
 
 def _identities(pids: list[int]) -> list[Identity]:

@@ -19,7 +19,19 @@ def down(driver: Any, node: Node, captured: Captured, verb: str) -> Effect:
         return Effect(None, now.text)
     if now.untouched:
         return Effect(False, f"did not end {victim(node, captured)}")
-    return Effect(not now.gone, f"{verb} {victim(node, captured)}", ended=now.gone)
+    text = f"{verb} {victim(node, captured)}"
+    if now.gone:
+        return Effect(False, text, ended=True)
+    # A node that is starting may answer before its driver says that it works.
+    is_absent = must_fall_silent(captured) and (
+        captured.get("keep_down") or driver.running(node, captured).gone is False
+    )
+    return Effect(True, text, absent=is_absent)
+
+
+def must_fall_silent(captured: Captured) -> bool:
+    """Returns False for a victim that shares its address with others, such as one worker of several."""
+    return not captured.get("may_answer_when_down")
 
 
 def restarted(driver: Any, node: Node, captured: Captured) -> Effect:

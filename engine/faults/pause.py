@@ -43,7 +43,8 @@ class Pause(Fault):
         gone = driver.unpaused(captured).gone
         if gone is None:
             return Effect(None)
-        return Effect(not gone, f"{'did not pause' if gone else 'paused'} {_ending.victim(node, captured)}")
+        text = f"{'did not pause' if gone else 'paused'} {_ending.victim(node, captured)}"
+        return Effect(not gone, text, absent=not gone and _ending.must_fall_silent(captured))
 
     def heal(self, driver: CanPause, node: Node, captured: Captured, mark: str) -> None:
         driver.unpause(captured)

@@ -1,7 +1,5 @@
 """The servers of this host: which processes listen, where, and to whom they are connected."""
 
-import socket
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -10,7 +8,8 @@ from typing import Any
 
 import psutil
 
-from engine.host import ports, processes, tcp_listeners
+from engine.host import ports, processes
+from engine.host._sockets import address_owners
 
 EVERYWHERE = {"0.0.0.0": "127.0.0.1", "::": "127.0.0.1"}  # listens on IPv4 as well, unless told otherwise
 
@@ -81,31 +80,26 @@ def of_process(pid: int) -> Server:
 
 def addresses(pids: Iterable[int]) -> list[str]:
     """Under which addresses this host reaches the TCP ports of these processes, the lowest port first."""
-    held = {_decoded(endpoint) for endpoint in ports.held_by(pids, ports.endpoints("self", ports.TCP))}
+    held = {
+        address_owners.decoded(endpoint)
+        for endpoint in ports.held_by(pids, ports.endpoints("self", ports.TCP))
+    }
     return [reached(host, port) for port, host in sorted(held)]
 
 
 def address_of(endpoint: str) -> str:
     """`127.0.0.1:8080` for `tcp 0100007F:1F90`."""
-    port, host = _decoded(endpoint)
+    port, host = address_owners.decoded(endpoint)
     return reached(host, port)
 
 
 def addresses_at(port: int, pids: list[int], devices: list[str]) -> list[str]:
     """The addresses at which the processes listen on `port`. `devices` are the addresses of their network."""
-    endpoints = map(_decoded, ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)))
+    endpoints = map(address_owners.decoded, ports.held_by(pids, ports.endpoints(pids[0], ports.TCP)))
     hosts = {host.removeprefix("::ffff:") for own, host in endpoints if own == port}
     if hosts & EVERYWHERE.keys():  # a socket on :: takes IPv4 too
         hosts |= {host for host in ("127.0.0.1", "::1", *devices) if "::" in hosts or ":" not in host}
     return sorted(hosts - EVERYWHERE.keys())
-
-
-def _decoded(endpoint: str) -> tuple[int, str]:
-    """Port and host of `tcp 0100007F:1F90`: the kernel writes an address as words of the host's byte order."""
-    table, _, address = endpoint.partition(" ")
-    host, _, port = address.partition(":")
-    words = (int(host[i : i + 8], 16).to_bytes(4, sys.byteorder) for i in range(0, len(host), 8))
-    return int(port, 16), socket.inet_ntop(tcp_listeners.FAMILIES[table], b"".join(words))
 
 
 def is_protected(pid: int, holders: Mapping[int, set[int]]) -> bool:

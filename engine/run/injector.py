@@ -23,6 +23,7 @@ from engine.run._comeback import Comeback
 from engine.run._failed_starts import FailedStarts
 from engine.run._readiness import Readiness
 from engine.run._socket_watch import SocketWatch
+from engine.run._wrong_victim import WrongVictims
 from engine.run.heartbeat import Heartbeat
 from engine.run.leader_watch import with_options
 from engine.run.sampler import Sampler
@@ -80,6 +81,7 @@ class Injector:
         self._heartbeat = Heartbeat(state)
         self.failed_starts = FailedStarts()
         self.readiness: Readiness | None = None  # from the end of the baseline
+        self.wrong_victims: WrongVictims | None = None  # likewise
         self.services: Sequence[Target] = ()  # all of the run, which may call the one that gets a fault
         self._socket_watches: dict[str, SocketWatch] = {}  # by the id of each window that became active
         self._comeback: Comeback | None = None  # of the last rollback, until the next fault begins
@@ -575,11 +577,20 @@ class Injector:
         if now_ns() >= window.ends > 0 or window.lasted:  # else the run was aborted
             self._note_ends(window)
             window.lasted |= {sampler.node: 0.0 for sampler in window.samplers if sampler.never_held}
-            window.untested = window.why_not_held() or bypassed or self._shortfall(window)
+            window.untested = (
+                self._why_wrong_victim(window) or window.why_not_held() or bypassed or self._shortfall(window)
+            )
         self._postpone([w for w in self._planned() if w.follows(window)], window.delay + window.own_wait)
         state, text = outcome(self.state, window.records)
         self._change(window, state, "; ".join(filter(None, [window.early_end, text])))
         self.failed_starts.add_of(self._service(window).name, window)
+
+    def _why_wrong_victim(self, window: FaultWindow) -> str:
+        return (
+            self.wrong_victims.why_not_tested(window, self._service(window).name)
+            if self.wrong_victims
+            else ""
+        )
 
     def _shortfall(self, window: FaultWindow) -> str:
         """The last window of a step answers for all: one pulse may meet no request, but not every one."""

@@ -41,6 +41,7 @@ from engine.run._left_down import LeftDown
 from engine.run._own_disks import OwnDisks
 from engine.run._pace_watch import PaceWatch
 from engine.run._readiness import Readiness
+from engine.run._wrong_victim import WrongVictims
 from engine.run.aborts import why_abort
 from engine.run.balance_watch import why_not_readable
 from engine.run.baseline import Baseline
@@ -518,6 +519,7 @@ class _Run:
             raise self.refusal("did not stay in steady state before the fault", unsteady, over)
         self.before.refuse_failing_workload()
         self.injector.readiness = Readiness(self.directory, self.target.name, self.before.lanes)
+        self.injector.wrong_victims = WrongVictims(self.directory, self.experiment, self.before.lanes)
         self.redirects.refuse_encrypted(self.experiment)
         self.load.refuse_ended()
         self.journeys.announce_faults()

@@ -28,6 +28,8 @@ class Sampler:
         self.node = node
         self.figure: Effect | None = None  # the last sample that says what the fault did
         self.ended_after: float | None = None  # seconds, if the fault ended before its time
+        self.absent: tuple[int, int] | None = None  # monotonic ns between which the victim was surely down
+        self._has_returned = False
         self._fault = fault
         self._measure = measure
         self._interval = max(MIN_INTERVAL, min(fault.sample_interval, planned / MIN_SAMPLES))
@@ -44,7 +46,7 @@ class Sampler:
 
     def _sample(self) -> None:
         while self._stopped_at is None and self.ended_after is None:
-            last = self._finishing.is_set()
+            last, asked_at = self._finishing.is_set(), now_ns()
             try:
                 effect = self._measure()
             except Exception:  # a defect in a fault's measurement must not end the run
@@ -52,6 +54,7 @@ class Sampler:
             with self._lock:
                 if effect.holds is not None and self._stopped_at is None:
                     self._add(effect)
+                    self._note_absence(effect, asked_at)
             if last:
                 return
             self._finishing.wait(self._interval)
@@ -70,6 +73,13 @@ class Sampler:
         if ended:
             self.ended_after = (now - self.began) / 1e9
         self._holds, self._sampled_at = bool(effect.holds), now
+
+    def _note_absence(self, effect: Effect, asked_at: int) -> None:
+        """Keeps the first absence, from the answer to its first sample to the question of its last."""
+        if not effect.absent:
+            self._has_returned = self.absent is not None
+        elif not self._has_returned:
+            self.absent = self.absent[0] if self.absent else now_ns(), asked_at
 
     def ask_last(self) -> None:
         """Starts the last sample before the rollback."""

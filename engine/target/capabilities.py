@@ -93,6 +93,7 @@ class Effect:
     unread: bool = False  # TLS kept the fault from the calls, and `text` has the remedy
     mechanism: str = ""  # see `Fault.mechanism_of`
     interrupted: bool = False  # its rules or its process were removed, as by a reload of nftables
+    absent: bool = False  # the victim is down or frozen now, so nothing should answer at the node's address
 
     @classmethod
     def counted(cls, holds: bool, hits: int, unit: str, *, estimated: bool = False) -> "Effect":

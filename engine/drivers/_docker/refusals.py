@@ -1,10 +1,9 @@
 """Why a container must not get a fault. Each function gives the reason, or "" where there is none."""
 
 import os
-from typing import Any
 from urllib.parse import urlsplit
 
-from engine.drivers._docker.engine import OWN_LABEL, Attrs, listed, manager_of, name_of, surrounds
+from engine.drivers._docker.engine import OWN_LABEL, Attrs, manager_of, name_of, surrounds
 from engine.host import processes
 from engine.state import PART
 
@@ -37,23 +36,6 @@ def why_not_restart(attrs: Attrs) -> str:
     )
 
 
-def why_not_at(api: Any, attrs: Attrs, host: str) -> str:
-    """Why the container is not the one that clients reach at `host`: another one has the address; "" where it may be."""
-    if host in _names(attrs):
-        return ""
-    for other in listed(api):
-        networks = other["NetworkSettings"]["Networks"].values()
-        if host in {
-            address for n in networks for address in (n.get("IPAddress"), n.get("GlobalIPv6Address"))
-        }:
-            theirs = other["Names"][0].lstrip("/")
-            return (
-                f"{host} now belongs to container {theirs}, not to {name_of(attrs)}. Correct the address, or use a "
-                "selector."
-            )
-    return ""
-
-
 def why_not_foreign(attrs: Attrs, url: str) -> str:
     """Why the container is no foreign one: chaosboard runs in it, or needs it; "" where it is."""
     labels = attrs["Config"].get("Labels") or {}
@@ -76,14 +58,14 @@ def _serves(attrs: Attrs, url: str, service: str) -> bool:
         return False
     if not host:
         return False
-    if host in _names(attrs):
+    if host in names_of(attrs):
         return True
     engine = urlsplit(url)
     here = engine.scheme == "unix" and processes.is_local(host)
     return bool(port) and (here or host == engine.hostname) and _answers_on(attrs, port or 0, here)
 
 
-def _names(attrs: Attrs) -> set[str]:
+def names_of(attrs: Attrs) -> set[str]:
     """The names and addresses by which others reach the container."""
     names = {name_of(attrs), attrs["Id"][:12], attrs["Config"].get("Hostname") or ""}
     for endpoint in attrs["NetworkSettings"]["Networks"].values():

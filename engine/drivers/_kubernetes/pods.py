@@ -1,7 +1,6 @@
 """Pods: how they are found, their workloads, their readiness, and which ones are protected."""
 
 import os
-import re
 import time
 from collections.abc import Iterable, Iterator
 from datetime import datetime
@@ -190,18 +189,6 @@ def why_not_inject(pod: Object) -> str:
         return f"The pod {name} is already being deleted."
     if not ready(pod):
         return f"The pod {name} is not ready: {why_not_ready(pod)}."
-    return ""
-
-
-def why_not_at(api: Api, pod: Object, host: str) -> str:
-    """Why the pod is not the one that clients reach at `host`: another one has the address; "" where it may be."""
-    name, namespace = pod["metadata"]["name"], pod["metadata"]["namespace"]
-    if pod["status"].get("podIP") == host or not re.fullmatch(r"[\d.]+|[\da-f:]+:[\da-f:]*", host):
-        return ""
-    others = api.every(Place("pods", namespace), fields=f"status.podIP={host}")
-    if others and not others[0]["spec"].get("hostNetwork"):  # else it is the address of a Kubernetes node
-        theirs = others[0]["metadata"]["name"]
-        return f"{host} now belongs to pod {theirs}, not to {name}. Correct the address, or use a selector."
     return ""
 
 

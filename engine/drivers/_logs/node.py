@@ -21,6 +21,7 @@ from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes
 from engine.host._code import distributions, own_code, sources
 from engine.host._footprints import is_forwarder
+from engine.host._sockets import address_owners
 from engine.target import Node, Target
 from engine.target.capabilities import Host
 
@@ -175,11 +176,8 @@ class NodeLogs:
             pid = main_pid(node)
             why = driver.why_not_inject(node)
         else:
-            host, port = node.own_endpoint
-            holder = (
-                processes.holder(port) if node.protocol == "tcp" and processes.is_this_host(host) else None
-            )
-            if holder is None or node.control == "toxiproxy" or not _serves(holder, host, port):
+            holder = address_owners.server_at(*node.own_endpoint) if node.protocol == "tcp" else None
+            if holder is None or node.control == "toxiproxy" or is_forwarder(holder):
                 raise Refused(f"No process of {node.name} is known.", "Choose a driver, or set `logs`.")
             pid = processes.main_process(holder)
             why = processes.why_not_inject(pid)
@@ -208,12 +206,3 @@ def main_pid(node: Node) -> int:
     """Without the capture that `pids_of` makes of a plain process, which may ask its server. Raises EngineError."""
     driver = control(node)
     return driver.find(node) if isinstance(driver, FoundProcess) else pids_of(node)[0]
-
-
-def _serves(pid: int, host: str, port: int) -> bool:
-    """Whether the process answers at this address itself. Another address of this host may have the same port."""
-    process = psutil.Process(pid)
-    if is_forwarder(pid):
-        return False
-    hosts = {"0.0.0.0", "::", *(("127.0.0.1", "::1") if host == "localhost" else (host,))}
-    return any(tuple(one.laddr) in {(h, port) for h in hosts} for one in process.net_connections("tcp"))

@@ -1,6 +1,7 @@
 """Reads the sockets and connections of this host."""
 
 __all__ = [
+    "address_owners",
     "call_record",
     "container_calls",
     "first_packets",

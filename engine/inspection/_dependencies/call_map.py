@@ -15,7 +15,7 @@ from engine import drivers, kinds
 from engine.drivers._local import node_pids
 from engine.errors import EngineError
 from engine.host import listening, processes
-from engine.host._sockets import call_record
+from engine.host._sockets import address_owners, call_record
 from engine.inspection import _bootstrap, _places, workers
 from engine.inspection._members.local import is_cluster_software
 from engine.inspection._places import Places
@@ -67,7 +67,7 @@ def _pids_of(node: Node) -> list[int]:
         if not isinstance(own := drivers.control(node), drivers.RemoteDriver) and own:
             return node_pids.pids_of(node)
         if not own and node.port and processes.is_this_host(node.host):
-            pid = processes.holder(node.own_endpoint[1])
+            pid = address_owners.server_at(*node.own_endpoint)
             return [pid, *processes.descendants(pid)] if pid and _places.is_server(pid) else []
     return []
 

@@ -10,6 +10,7 @@ import psutil
 from engine import kinds
 from engine.errors import EngineError
 from engine.host import listening, processes
+from engine.host._sockets import address_owners
 from engine.host.managers import patroni
 from engine.inspection.endpoint import Endpoint
 from engine.inspection.sources.containers import Containers
@@ -32,13 +33,27 @@ class Local:
         )
 
     def at(self, ips: Collection[str], port: int) -> Endpoint | None:
-        wanted = {listening.reached(ip, port) for ip in ips}
+        """Returns the server at these addresses of one name; None if they lead to different servers."""
+        found = [endpoint for ip in sorted(ips) if (endpoint := self._at(ip, port))]
+        servers = {address_owners.server_at(ip, port) for ip in ips} - {None}
+        is_ambiguous = len(servers) > 1 and len({endpoint.member for endpoint in found}) > 1
+        return found[0] if found and not is_ambiguous else None
+
+    def _at(self, ip: str, port: int) -> Endpoint | None:
+        """A server that listens on all interfaces is listed at 127.0.0.1, where another server may listen too."""
+        wanted, loopback = listening.reached(ip, port), f"127.0.0.1:{port}"
+        is_local, pids = processes.is_local(ip), address_owners.pids_at(ip, port)
+        at_loopback = address_owners.pids_at("127.0.0.1", port)
         for endpoint in self.endpoints:
-            if wanted.intersection((endpoint.address, *endpoint.known_at)):
-                return endpoint
-        own = [ip for ip in ips if processes.is_local(ip)]
-        at_loopback = (e for e in self.endpoints if own and e.address == f"127.0.0.1:{port}")
-        return next((endpoint for endpoint in at_loopback if _listens_at(endpoint, own)), None)
+            is_listed = wanted in (endpoint.address, *endpoint.known_at)
+            is_everywhere = is_local and endpoint.address == loopback
+            if endpoint.noun == "container":
+                if is_listed or (is_everywhere and pids == at_loopback):
+                    return endpoint
+            elif (is_listed or is_everywhere) and int(endpoint.member) in pids:
+                keeps_address = endpoint.address != loopback or int(endpoint.member) in at_loopback
+                return endpoint if keeps_address else replace(endpoint, address=wanted)
+        return None
 
     def container_named(self, address: str, caller: Endpoint) -> Endpoint | None:
         """Containers know each other by names that the host can't resolve."""
@@ -115,12 +130,3 @@ def _owner(endpoint: Endpoint) -> object:
         return psutil.Process(int(endpoint.member)).uids().effective
     except psutil.Error:
         return endpoint.member
-
-
-def _listens_at(endpoint: Endpoint, ips: list[str]) -> bool:
-    """A server that listens on all interfaces is listed at 127.0.0.1."""
-    if endpoint.noun != "pid":
-        return True
-    with suppress(EngineError, OSError):
-        return not set(ips).isdisjoint(listening.addresses_at(endpoint.port, [int(endpoint.member)], ips))
-    return False

@@ -22,7 +22,7 @@ from engine.host import namespaces
 from engine.inspection.sources import containers as source
 from engine.inspection.sources.processes import PORTS
 from engine.json_object import Json
-from engine.target import Target
+from engine.target import Node, Target
 from tests.support.hosts.docker_engine import DockerEngine
 
 T = TypeVar("T")
@@ -206,3 +206,20 @@ def test_a_compose_service_without_a_container_is_named(answers: Json) -> None:
     with pytest.raises(Refused, match="No container matches the compose service “wbe”"):
         drivers.find(target)
     assert len(drivers.find(replace(target, nodes=found().nodes)).nodes) == 1  # it was removed later
+
+
+def test_a_container_gets_no_fault_at_a_port_that_another_one_publishes(docker_engine):
+    docker_engine.client.networks.create("shop")
+    try:
+        for name, host in (("first", "127.0.0.1"), ("second", "127.0.0.2")):
+            docker_engine.run(name, network="shop", ports={80: (host, 8080)})
+        params = {"container": "first", "base_url": docker_engine.url}
+        own, other = (
+            Node("web", f"127.0.0.{n}:8080", control="docker", control_params=params) for n in (1, 2)
+        )
+        assert drivers.control(own).why_not_inject(own) == ""
+        assert "127.0.0.2:8080 leads to container second, not to first" in drivers.control(
+            other
+        ).why_not_inject(other)
+    finally:
+        docker_engine.clear()

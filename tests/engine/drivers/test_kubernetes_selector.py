@@ -205,3 +205,13 @@ def test_a_run_kills_a_pod_and_follows_the_new_one(
     notes = [event.data["text"] for event in events if event.kind == "note"]
     assert any("web-2: address is now" in note for note in notes), notes
     assert any(event.kind == "fact" and event.data["name"] == "recovered" for event in events)
+
+
+def test_a_pod_gets_no_fault_at_the_address_of_a_service_of_other_pods(cluster, params):
+    for app, ip in (("web", "10.96.0.7"), ("db", "10.96.0.8")):
+        spec = {"selector": {"app": app}, "clusterIPs": [ip], "ports": [{"port": 5432}]}
+        cluster.create("services", "shop", {"metadata": {"name": app}, "spec": spec})
+    own = Node("db", "10.96.0.8:5432", control="kubernetes", control_params={**params, "pod": "db-0"})
+    assert drivers.control(own).why_not_inject(own) == ""
+    why = drivers.control(own).why_not_inject(replace(own, address="10.96.0.7:5432"))
+    assert why.startswith("10.96.0.7 belongs to the Service web, which doesn't select pod db-0.")
