@@ -9,14 +9,18 @@ import pwd
 import re
 import shlex
 import socket
+from functools import partial
 from io import BufferedRWPair
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
 
-from engine.errors import Refused
+from engine.errors import EngineError, Refused
+from engine.host import listening, networks
 from engine.host._processes import command_check
+from engine.host._sockets import address_owners
 from engine.host.processes import describe, link
 
 TIMEOUT = 1.0  # seconds for a Redis on this host to name its configuration file
@@ -98,19 +102,19 @@ def _behind(pid: int, title: str, login: tuple[str, str]) -> list[str]:
     """The arguments behind a title. Raises Refused."""
     if match := re.match(r"nginx: master process (.+)", title):
         return shlex.split(match[1])
-    if (match := _REDIS.match(title)) and (line := _redis_arguments(int(match[2]), login)):
+    if (match := _REDIS.match(title)) and (line := _redis_arguments(pid, int(match[2]), login)):
         return [match[1], *line, *(["--sentinel"] if match[3] == "sentinel" else [])]
     raise _Hidden(pid)
 
 
-def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:
-    """The configuration file of the Redis on a port of this host, and all options that it has now.
+def _redis_arguments(pid: int, port: int, login: tuple[str, str]) -> list[str]:
+    """The configuration file of the Redis `pid`, and all options that it has now.
 
     [] if it does not tell, or has users or modules that are in no file.
     """
     try:
         with (
-            socket.create_connection(("127.0.0.1", port), TIMEOUT) as server,
+            _connect(pid, port) as server,
             server.makefile("rwb") as stream,
         ):
             if login[1]:
@@ -124,7 +128,7 @@ def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:
                 return file
             if not file and (_has_loaded_modules(stream) or len(_call(stream, "ACL", "LIST") or "") > 1):
                 return []
-    except (OSError, ValueError):
+    except (EngineError, OSError, ValueError):
         return []
     options = dict(zip(pairs[::2], pairs[1::2], strict=True))
     options.pop("slaveof", None)  # the old name of replicaof, which only a replica may have
@@ -138,6 +142,17 @@ def _redis_arguments(port: int, login: tuple[str, str]) -> list[str]:
         for name, value in options.items()
     ]
     return [*file, *(word for option in words for word in option)]
+
+
+def _connect(pid: int, port: int) -> socket.socket:
+    """Connects to the process's own address, since another server may have the same port. Raises OSError."""
+    network = pid if networks.elsewhere(pid) else "self"
+    hosts = listening.addresses_at(port, [pid], [])
+    for host in sorted(hosts, key=lambda host: not ip_address(host).is_loopback):  # as protected mode wants
+        if address_owners.holding([pid], address_owners.sockets_at([host], port, network)):
+            connect = partial(socket.create_connection, (host, port), TIMEOUT)
+            return connect() if network == "self" else networks.inside(f"/proc/{pid}/ns/net", connect)
+    raise ConnectionRefusedError
 
 
 def _has_loaded_modules(stream: "BufferedRWPair[Any, Any]") -> bool:

@@ -11,7 +11,7 @@ import psutil
 from engine.drivers._local import node_pids
 from engine.errors import EngineError
 from engine.host import host_names, listening, networks, processes
-from engine.host._sockets import call_record, socket_owners
+from engine.host._sockets import address_owners, call_record, socket_owners
 from engine.host.listening import EVERYWHERE
 from engine.host.segments import packed
 from engine.inspection import _backends, _spring
@@ -194,7 +194,10 @@ class Places:
         network, address = self._network_of(connect), ip_address(connect.host)
         if not (network or address.is_private) or (address.is_loopback and network != self._own):
             return []
-        hosts = [connect.host, "127.0.0.1"] if network == self._own else [connect.host]
+        is_at_loopback = network == self._own and address_owners.is_also_at_loopback(
+            connect.host, connect.port
+        )
+        hosts = [connect.host, "127.0.0.1"] if is_at_loopback else [connect.host]
         at = {listening.reached(host, connect.port) for host in hosts}
         return [e for e in self._containers if not at.isdisjoint((e.address, *e.known_at))]
 

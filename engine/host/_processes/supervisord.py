@@ -89,7 +89,10 @@ def _call(program: Program, method: str, *more: str) -> str:
     is_file = scheme == "unix"
     with suppress(OSError, ValueError), socket.socket(socket.AF_UNIX if is_file else socket.AF_INET) as line:
         line.settimeout(TIMEOUT)
-        line.connect(place if is_file else ("127.0.0.1", int(place.rpartition(":")[2])))
+        host, _, port = place.rpartition(":")
+        line.connect(
+            place if is_file else (host if re.fullmatch(r"127[.\d]+", host) else "127.0.0.1", int(port))
+        )
         line.sendall(head % (base64.b64encode(program["login"].encode()), len(body)) + body)
         with line.makefile("rb") as answer:
             return answer.read(MAX_ANSWER).decode(errors="replace")

@@ -33,6 +33,19 @@ def server_at(host: str, port: int) -> int | None:
     return next(iter(eldest(pids_at(host, port))), None)
 
 
+def is_also_at_loopback(host: str, port: int) -> bool:
+    """Returns whether this address of this host leads to the same server as 127.0.0.1, or both lead to none.
+
+    Discovery lists a server that listens on all addresses at 127.0.0.1.
+    """
+    if not (ips := local_ips(host)):
+        return False
+    loopback = LOOPBACK[ANY_IPV4]
+    if sockets_at(ips, port) == sockets_at([loopback], port):
+        return True
+    return not pids_at(host, port).isdisjoint(pids_at(loopback, port))
+
+
 def eldest(pids: Collection[int]) -> list[int]:
     """Returns the processes that descend from none of the others, in the order of their pids."""
     return [pid for pid in sorted(pids) if not any(elder in pids for elder in processes.ancestors(pid))]

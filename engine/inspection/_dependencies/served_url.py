@@ -7,6 +7,7 @@ from dataclasses import replace
 from engine import kinds
 from engine.errors import BadInput, EngineError, Problem
 from engine.host import listening, processes
+from engine.host._sockets import address_owners
 from engine.inspection import _places, discovery
 from engine.inspection._members.local import is_cluster_software
 from engine.inspection.discovery import Discovered
@@ -82,12 +83,13 @@ def _endpoints(host: str, port: int) -> list[Endpoint]:
         return []
     is_local = any(map(processes.is_local, hosts))
     at = {listening.reached(each, port) for each in hosts}
+    everywhere = {f"127.0.0.1:{port}"} if address_owners.is_also_at_loopback(host, port) else set()
     with suppress(EngineError):
-        known = at | {f"127.0.0.1:{port}"} if is_local else at
+        known = at | everywhere
         if found := [e for e in Containers().endpoints() if not known.isdisjoint((e.address, *e.known_at))]:
             return found
     servers = [s for s in listening.servers() if s.pid and is_local and _places.is_server(s.pid)]
-    for wanted in (at, {f"127.0.0.1:{port}"}):  # the second stands for all addresses
+    for wanted in (at, everywhere):
         for server in servers:
             if addresses := [address for address in server.listens if address in wanted]:
                 return of_processes.of_server(server.pid, addresses)

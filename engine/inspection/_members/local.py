@@ -9,7 +9,7 @@ import psutil
 
 from engine import kinds
 from engine.errors import EngineError
-from engine.host import listening, processes
+from engine.host import listening
 from engine.host._sockets import address_owners
 from engine.host.managers import patroni
 from engine.inspection.endpoint import Endpoint
@@ -42,17 +42,15 @@ class Local:
     def _at(self, ip: str, port: int) -> Endpoint | None:
         """A server that listens on all interfaces is listed at 127.0.0.1, where another server may listen too."""
         wanted, loopback = listening.reached(ip, port), f"127.0.0.1:{port}"
-        is_local, pids = processes.is_local(ip), address_owners.pids_at(ip, port)
-        at_loopback = address_owners.pids_at("127.0.0.1", port)
+        pids, is_at_loopback = address_owners.pids_at(ip, port), address_owners.is_also_at_loopback(ip, port)
         for endpoint in self.endpoints:
-            is_listed = wanted in (endpoint.address, *endpoint.known_at)
-            is_everywhere = is_local and endpoint.address == loopback
-            if endpoint.noun == "container":
-                if is_listed or (is_everywhere and pids == at_loopback):
+            if wanted in (endpoint.address, *endpoint.known_at) or (
+                is_at_loopback and endpoint.address == loopback
+            ):
+                if endpoint.noun == "container" or int(endpoint.member) in pids:
                     return endpoint
-            elif (is_listed or is_everywhere) and int(endpoint.member) in pids:
-                keeps_address = endpoint.address != loopback or int(endpoint.member) in at_loopback
-                return endpoint if keeps_address else replace(endpoint, address=wanted)
+            elif endpoint.address == loopback and endpoint.noun == "pid" and int(endpoint.member) in pids:
+                return replace(endpoint, address=wanted)  # it takes only IPv6
         return None
 
     def container_named(self, address: str, caller: Endpoint) -> Endpoint | None:

@@ -16,6 +16,7 @@ from engine.drivers._local import systemctl
 from engine.errors import EngineError
 from engine.host import callers, listening, processes
 from engine.host._code import own_code
+from engine.host._sockets import address_owners
 from engine.host.listening import Server
 from engine.host.managers import pm2
 from engine.host.ports import is_among
@@ -205,7 +206,11 @@ def _with_loopback(calls: Collection[str]) -> frozenset[str]:
     """A server that listens on all interfaces is known by 127.0.0.1, whichever local address was called."""
     ends = [split_address(call) for call in calls]
     local = set(filter(processes.is_local, {host for host, _ in ends}))
-    aliases = (f"127.0.0.1:{port}" for host, port in ends if host in local)
+    aliases = (
+        f"127.0.0.1:{port}"
+        for host, port in ends
+        if host in local and address_owners.is_also_at_loopback(host, port)
+    )
     return frozenset((*calls, *aliases))
 
 

@@ -14,6 +14,7 @@ from engine.drivers.process import Process
 from engine.errors import Refused, Unreachable
 from engine.faults.kill import Kill
 from engine.faults.pause import Pause
+from engine.inspection.sources.processes import Processes
 from engine.lab.programs import VALKEY
 from engine.target import Node, Target
 from tests.support.faults.injections import state as state
@@ -31,7 +32,7 @@ class Servers:
 
     def start(self, *hosts):
         (own := self.folder / f"server {hosts[0]}").mkdir()
-        options = ["--port", str(self.port), "--bind", *hosts, "--save", "", "--set-proc-title", "no"]
+        options = ["--port", str(self.port), "--bind", *hosts, "--save", ""]
         started = subprocess.Popen([VALKEY.get(), *options], cwd=own, stdout=subprocess.DEVNULL)
         until(
             lambda: self.pid_at({"::": "::1", "0.0.0.0": "127.0.0.9"}.get(hosts[0], hosts[0])) == started.pid
@@ -150,3 +151,19 @@ def test_a_process_in_another_network_gets_no_fault_at_a_foreign_address(servers
     assert whys[0] == ""
     assert "is in a network without that address" in whys[1]
     assert f"Port {servers.port} is used by" in whys[2]
+
+
+def test_discovery_takes_no_caller_for_a_client_of_the_bystander(servers, monkeypatch):
+    monkeypatch.setenv("CHAOSBOARD_DISCOVERY_PORTS", str(servers.port))
+    servers.start("127.0.0.1")
+    servers.start("127.0.0.2")
+    replica = servers.start("127.0.0.3")
+    with redis.Redis("127.0.0.3", servers.port) as client:
+        client.replicaof("127.0.0.2", servers.port)
+    called = f"127.0.0.2:{servers.port}"
+
+    def sockets_of_replica():
+        (own,) = (e.sockets for e in Processes().endpoints() if e.member == str(replica.pid))
+        return own if called in own else None
+
+    assert until(sockets_of_replica) == {called, f"127.0.0.3:{servers.port}"}
