@@ -172,9 +172,7 @@ class Recovery(JsonObject):
     availability: Annotated[float | None, "share of good checks, from 0 to 1"] = None
     outages: tuple[Outage, ...] = ()
     worst_outage: Annotated[float | None, "the longest duration; null also where one did not end"] = None
-    uncertainty: Annotated[float | None, "of the times above: the time between two checks that were sent"] = (
-        None
-    )
+    uncertainty: Annotated[float | None, "of the times above: the time between two sent checks"] = None
     request: Annotated[str, "what the probe asks, as in `GET /health`"] = ""
     own_wait: Annotated[float, "of the outages: chaosboard waited for a supervisor. Not recovery time"] = 0.0
     journey: Annotated[bool, "whether `probe` is the name of a journey, whose checks are its passes"] = False

@@ -3,7 +3,9 @@
 from collections.abc import Callable
 
 from engine.probes import Probe
-from engine.wire._silence import SHARE, Brake
+from engine.wire._silence import Brake
+
+SHARE = 0.2  # of the silence, between two checks; twice that of journeys, since each node has its own checks
 
 
 def brake_for(

@@ -69,7 +69,7 @@ def outages(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Outa
         yield {name: outage(name) for name in servers}
 
 
-@pytest.mark.parametrize(("name", "most"), [("probe", 35), ("journey", 27)])
+@pytest.mark.parametrize(("name", "most"), [("probe", 25), ("journey", 27)])
 def test_a_server_that_hangs_gets_ever_fewer_requests(
     outages: dict[str, Outage], name: str, most: int
 ) -> None:
@@ -119,7 +119,7 @@ async def test_the_monitor_spares_a_server_that_hangs_and_reports_each_check() -
         server.works.clear()
         before, reported = server.accepted, len(healths)
         await until_async(lambda: len(healths) >= reported + 40)
-        assert server.accepted - before <= 33
+        assert server.accepted - before <= 25
         assert Health.UP not in healths[-30:]
         server.works.set()
         await until_async(lambda: healths[-1] is Health.UP)
