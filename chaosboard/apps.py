@@ -2,11 +2,14 @@ from importlib import import_module
 
 from django.apps import AppConfig
 
+from chaosboard import _log_secrets
+
 
 class BoardConfig(AppConfig):
     name = "chaosboard"
 
     def ready(self) -> None:
-        """Registers the checks, and makes the Celery application available for sending tasks."""
+        """Registers the checks and the log filter, and makes the Celery application available for sending tasks."""
+        _log_secrets.install()
         import_module("chaosboard.checks")
         import_module("chaosboard.celery")

@@ -19,7 +19,7 @@ from ninja.errors import HttpError
 
 from apps.accounts import visibility
 from chaosboard.api.access import Bearer
-from chaosboard.middleware import Next, refuse
+from chaosboard.middleware import HEARTBEATS, Next, refuse
 from chaosboard.without_database import DATABASE_ERRORS
 
 Scope = dict[str, Any]
@@ -36,14 +36,34 @@ class BodyLimit:
         self.application = application
 
     async def __call__(self, scope: Scope, receive: Any, send: Any) -> None:
-        if scope["type"] == "http":
+        if scope["type"] != "http":
+            await self.application(scope, receive, send)
+        elif scope["path"].startswith(HEARTBEATS):
+            await self._without_body(scope, receive, send)
+        else:
             headers = dict(scope["headers"])
             length = headers.get(b"content-length", b"").decode("latin1")
             chunked = b"chunked" in headers.get(b"transfer-encoding", b"")
             refused = _why_refused(scope["path"], length, chunked)
             if refused or (_is_large(length) and not await _is_known(scope)):
                 receive = _nothing()
-        await self.application(scope, receive, send)
+            await self.application(scope, receive, send)
+
+    async def _without_body(self, scope: Scope, receive: Any, send: Any) -> None:
+        """Takes the call of a job at once, and then discards the log that the job may send with it.
+
+        The answer waits for the end of the body. A client that is still sending would otherwise get a reset.
+        """
+        answer: list[Any] = []
+
+        async def hold(message: Any) -> None:
+            answer.append(message)
+
+        await self.application(scope, _nothing(), hold)
+        while (await receive()).get("more_body"):
+            pass
+        for message in answer:
+            await send(message)
 
 
 class Refusal:
@@ -61,7 +81,9 @@ class Refusal:
 
 
 def _why_refused(path: str, length: str, chunked: bool) -> tuple[int, str] | None:
-    """The status and the message for a body that is not read; None for one that is."""
+    """The status and the message for a body that is not read; None for one that is read or discarded."""
+    if path.startswith(HEARTBEATS):
+        return None
     if chunked:
         return 411, "Chunked requests are not supported. Send a Content-Length header."
     if length and not (length.isascii() and length.isdecimal() and len(length) < 20):

@@ -99,12 +99,14 @@ def _node_figures() -> Iterator[GaugeMetricFamily]:
     counted = recent.values_list("target__name", "target__environment__name").annotate(Count("pk"))
     failovers = {node[:2]: 0.0 for node in leading} | {row[:2]: float(row[2]) for row in counted}
     yield _gauge("service_failovers", "Failovers in the last 24 hours.", labels[:2], failovers)
-    called = Heartbeat.objects.exclude(called_at=None).select_related("target__environment")
+    called = Heartbeat.objects.exclude(late_at=None).select_related("target__environment")
     beats = {(one.target.name, one.target.environment.name, one.name): one for one in called}
     labels = ["service", "environment", "heartbeat"]
-    on_time = {name: float(_heartbeats.state_of(one, now) == "ok") for name, one in beats.items()}
+    on_time = {
+        name: float(_heartbeats.state_of(one, now) in ("ok", "waiting")) for name, one in beats.items()
+    }
     yield _gauge("heartbeat_ok", "Whether the job has called in time, without a failure.", labels, on_time)
-    times = {name: one.called_at.timestamp() for name, one in beats.items()}
+    times = {name: one.called_at.timestamp() for name, one in beats.items() if one.called_at}
     yield _gauge("heartbeat_last_call_timestamp_seconds", "When the job last called.", labels, times)
 
 

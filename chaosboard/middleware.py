@@ -20,6 +20,7 @@ from engine import _venv
 from engine.errors import Unreachable
 
 API = "/api/"
+HEARTBEATS = "/heartbeat/"
 PUBLIC = (API, "/healthz", "/readyz")
 Next = Callable[[HttpRequest], HttpResponse]
 
@@ -38,7 +39,8 @@ class NulCharacters:
         self.get_response = get_response
 
     def __call__(self, request: HttpRequest) -> HttpResponse:
-        given = [request.GET] if request.path.startswith(API) else [request.GET, request.POST]
+        has_no_form = request.path.startswith((API, HEARTBEATS))
+        given = [request.GET] if has_no_form else [request.GET, request.POST]
         if "\0" in request.path or any("\0" in text for texts in given for text in _texts(texts)):
             return refuse(request, 400, "The request contains a NUL character, which is not allowed.")
         return self.get_response(request)

@@ -34,9 +34,7 @@ urlpatterns = [
         login_not_required(views.moved),
         name="moved",
     ),
-    re_path(
-        r"^heartbeat/(?P<key>\w+)(?:/(?P<outcome>fail|[0-9]{1,3}))?/?$", heartbeats.call, name="heartbeat"
-    ),
+    re_path(r"^heartbeat/(?P<key>\w+)(?:/(?P<outcome>.*))?$", heartbeats.call, name="heartbeat"),
     path("metrics", metrics, name="metrics"),
     path("healthz", login_not_required(views.healthz), name="healthz"),
     path("readyz", login_not_required(views.readyz), name="readyz"),

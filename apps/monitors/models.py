@@ -280,6 +280,11 @@ class Heartbeat(models.Model):
     excusable_from = models.DateTimeField(
         null=True, help_text="an outage from then on may lose the next call"
     )
+    started_at = models.DateTimeField(null=True, help_text="of the latest job, until it reports its end")
+    rid = models.CharField(
+        max_length=64, blank=True, db_default="", default="", help_text="the ID that this job has sent"
+    )
+    duration = models.FloatField(null=True, help_text="seconds that the last job took, if it sent its start")
     burst_began_at = models.DateTimeField(null=True)
     burst = models.PositiveIntegerField(default=0, help_text="calls since then")
 
@@ -291,3 +296,10 @@ class Heartbeat(models.Model):
 
     def __str__(self) -> str:
         return f"{self.target.name}/{self.name}"
+
+    @property
+    def running(self) -> bool:
+        """Whether a job has started, and still has time to report its end."""
+        return (
+            self.started_at is not None and (timezone.now() - self.started_at).total_seconds() <= self.grace
+        )

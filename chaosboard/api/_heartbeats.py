@@ -28,10 +28,13 @@ class HeartbeatInfo(Schema):
     schedule: str
     timezone: str
     grace: float
-    state: str = Field(description="waiting for the first call, ok, late or failed")
-    called_at: datetime | None
+    state: str = Field(description="waiting for the end of the first job, ok, late or failed")
+    called_at: datetime | None = Field(description="when a job last reported a success or a failure")
     late_at: datetime | None = Field(description="the deadline of the next call")
     failure: str = Field(description="that the last call has reported")
+    started_at: datetime | None = Field(description="of the latest job, until it reports its end")
+    running: bool = Field(description="whether this job is still within the grace period")
+    duration: float | None = Field(description="seconds that the last job took; null if it sent no start")
 
     @staticmethod
     def resolve_state(heartbeat: Heartbeat) -> str:

@@ -32,10 +32,9 @@ def save(heartbeat: Heartbeat, data: Mapping[str, object]) -> Heartbeat:
     if problems := [*problems, *_problems(heartbeat), *hours.zone_problems(heartbeat.timezone)]:
         raise BadInput(problems)
     changed = list(KEYS)
-    if heartbeat.called_at and before != (heartbeat.schedule, heartbeat.timezone, heartbeat.grace):
-        deadline = schedule.deadline(heartbeat, timezone.now())  # the new schedule begins now
-        heartbeat.late_at, heartbeat.excusable_from = deadline["late_at"], deadline["excusable_from"]
-        changed += deadline
+    if heartbeat.late_at and before != (heartbeat.schedule, heartbeat.timezone, heartbeat.grace):
+        schedule.expect_next(heartbeat, timezone.now())  # the new schedule begins now
+        changed += ["late_at", "excusable_from"]
     heartbeat.key = heartbeat.key or _new_key()
     try:
         with transaction.atomic():

@@ -6,9 +6,9 @@ from apps.monitors.models import Heartbeat
 
 
 def state_of(heartbeat: Heartbeat, now: datetime) -> str:
-    """`waiting` for its first call, `ok`, `late` or `failed`."""
-    if heartbeat.late_at is None:
-        return "waiting"
+    """`waiting` for the end of its first job, `ok`, `late` or `failed`."""
     if heartbeat.failure:
         return "failed"
-    return "late" if heartbeat.late_at < now else "ok"
+    if heartbeat.late_at and heartbeat.late_at < now:
+        return "late"
+    return "ok" if heartbeat.called_at else "waiting"

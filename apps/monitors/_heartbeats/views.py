@@ -4,32 +4,45 @@ from http import HTTPStatus
 
 from django.contrib import messages
 from django.contrib.auth.decorators import login_not_required
+from django.db import InterfaceError, OperationalError
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
+from django.utils import timezone
 from django.views.decorators.csrf import csrf_exempt
 from django.views.decorators.http import require_http_methods, require_POST
 
 from apps import deletions
-from apps.monitors._heartbeats import calls, changes
+from apps.monitors._heartbeats import calls, changes, states
 from apps.monitors._heartbeats.forms import HeartbeatForm
 from apps.monitors.models import Heartbeat
 from apps.targets.models import Target
 from apps.unlisted import unlisted
 
+METHODS = ("GET", "HEAD", "POST")
+UNKNOWN_SUFFIX = "Unknown suffix. Use /start, /fail, /log, or an exit status such as /0."
+
 
 @login_not_required
 @csrf_exempt
-def call(request: HttpRequest, key: str, outcome: str = "0") -> HttpResponse:
-    """`outcome` is `fail`, or the exit status of the job. The answer has only the words of its status."""
-    failure = "a failure" if outcome == "fail" else f"exit status {int(outcome)}"
-    status = HTTPStatus.METHOD_NOT_ALLOWED
-    if request.method in ("GET", "HEAD", "POST"):
-        status = calls.take(key, failure if outcome.strip("0") else "")
-    response = unlisted(HttpResponse(f"{status.phrase}\n", "text/plain", status=status))
+def call(request: HttpRequest, key: str, outcome: str = "") -> HttpResponse:
+    """`outcome` is the rest of the path. The body of the request is not read: see `chaosboard.body_limit`."""
+    if request.method not in METHODS:
+        return _answer(HTTPStatus.METHOD_NOT_ALLOWED)
+    if (asked := calls.read(outcome.strip("/"), request.GET.get("rid", ""))) is None:
+        return _answer(HTTPStatus.BAD_REQUEST, UNKNOWN_SUFFIX)
+    try:
+        return _answer(calls.take(key, asked))
+    except (OperationalError, InterfaceError):
+        return _answer(HTTPStatus.SERVICE_UNAVAILABLE, "chaosboard can't reach its database. Try again.")
+
+
+def _answer(status: HTTPStatus, text: str = "") -> HttpResponse:
+    """Returns one line of text, since it ends up in the output of a job."""
+    response = unlisted(HttpResponse(f"{text or status.phrase}\n", "text/plain", status=status))
+    response["Allow"] = ", ".join(METHODS)
     if status == HTTPStatus.TOO_MANY_REQUESTS:
         response["Retry-After"] = str(calls.BURST.seconds)
-    response._has_been_logged = True  # type: ignore[attr-defined]  # Django would log the secret path of an error
     return response
 
 
@@ -65,5 +78,7 @@ def _form(request: HttpRequest, heartbeat: Heartbeat) -> HttpResponse:
             return redirect("monitors:edit_heartbeat", heartbeat.pk)
         messages.success(request, "Heartbeat saved.")
         return redirect(f"{reverse('targets:detail', args=[heartbeat.target_id])}#heartbeats")
-    context["url"] = "" if is_new else changes.url_of(heartbeat)
+    if not is_new:
+        heartbeat.refresh_from_db()  # drops the values that the form has refused
+        context |= {"url": changes.url_of(heartbeat), "state": states.state_of(heartbeat, timezone.now())}
     return render(request, "monitors/heartbeat.html", context, status=400 if form.errors else 200)

@@ -43,12 +43,20 @@ class Heartbeats:
 
 def _problem(heartbeat: Heartbeat) -> Problem:
     """The work of a worker is its whole job. On another service, a heartbeat stands for a job beside it."""
-    assert heartbeat.called_at
     assert heartbeat.late_at
     part, is_worker = f"Heartbeat {heartbeat.name}", heartbeat.target.kind == WORKER
     subject = f"Heartbeat “{heartbeat.name}”"
-    if heartbeat.failure:
+    if heartbeat.failure and heartbeat.called_at:
         text = f"{subject} reported {heartbeat.failure}."
         return Problem(part, subject, "failing", text, heartbeat.called_at.timestamp(), is_worker)
-    text = f"{subject} is late. Its last call was at {heartbeat.called_at.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC."
+    text = f"{subject} is late. {_last_sign(heartbeat)}"
     return Problem(part, subject, "late", text, heartbeat.late_at.timestamp(), is_worker)
+
+
+def _last_sign(heartbeat: Heartbeat) -> str:
+    last = heartbeat.started_at or heartbeat.called_at
+    assert last
+    time = f"{last.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"
+    if heartbeat.started_at:
+        return f"Its job started at {time}, and has not reported its end."
+    return f"Its last call was at {time}."

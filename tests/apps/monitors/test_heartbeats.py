@@ -1,6 +1,7 @@
 """Heartbeats: their URL, their incidents, and the times that don't count against them."""
 
 from datetime import UTC, datetime, timedelta
+from zoneinfo import ZoneInfo
 
 import pytest
 from django.test import Client
@@ -137,6 +138,141 @@ def test_a_cron_job_is_expected_in_its_zone_and_not_on_the_weekend():
     heartbeat = Heartbeat(schedule="30 2 * * 1-5", timezone="Europe/Berlin", grace=600)
     for called in (datetime(2027, 1, 8, 1, 35, tzinfo=UTC), datetime(2027, 1, 8, 1, 29, 58, tzinfo=UTC)):
         assert schedule.deadline(heartbeat, called)["late_at"] == datetime(2027, 1, 11, 1, 40, tzinfo=UTC)
+
+
+@pytest.mark.parametrize(
+    ("zone", "cron", "called", "due"),
+    [
+        ("Europe/Berlin", "30 2 * * *", "2027-10-31 02:10+01:00", "2027-11-01 02:30+01:00"),
+        ("Europe/Berlin", "30 2 * * *", "2027-10-31 02:10+02:00", "2027-10-31 02:30+02:00"),
+        ("Europe/Berlin", "30 2 * * *", "2027-10-31 02:40+02:00", "2027-11-01 02:30+01:00"),
+        ("Europe/Berlin", "*/20 * * * *", "2027-10-31 02:50+02:00", "2027-10-31 02:00+01:00"),
+        ("Europe/Berlin", "*/20 * * * *", "2027-10-31 02:10+01:00", "2027-10-31 02:20+01:00"),
+        ("America/New_York", "15,30,45 1,4 * * *", "2027-11-07 01:05-05:00", "2027-11-07 04:15-05:00"),
+        ("Australia/Lord_Howe", "45 1 * * *", "2027-04-04 01:35+10:30", "2027-04-05 01:45+10:30"),
+        ("America/Santiago", "30 23 * * *", "2027-04-03 23:10-04:00", "2027-04-04 23:30-04:00"),
+        # The clocks go forward. Cron makes up for a job at a fixed time, but not for one with a wildcard.
+        ("Europe/Berlin", "30 2 * * *", "2027-03-27 02:40+01:00", "2027-03-28 03:00+02:00"),
+        ("Europe/Berlin", "30 2 * * *", "2027-03-28 03:10+02:00", "2027-03-29 02:30+02:00"),
+        ("Europe/Berlin", "*/20 2 * * *", "2027-03-27 02:50+01:00", "2027-03-29 02:00+02:00"),
+        ("America/Havana", "0 */6 * * 0", "2027-03-07 18:10-05:00", "2027-03-14 06:00-04:00"),
+    ],
+)
+def test_a_cron_job_is_due_when_cron_runs_it_on_the_nights_when_clocks_change(zone, cron, called, due):
+    heartbeat, called = Heartbeat(schedule=cron, timezone=zone, grace=60), datetime.fromisoformat(called)
+    assert called.astimezone(ZoneInfo(zone)).utcoffset() == called.utcoffset()
+    deadline = schedule.deadline(heartbeat, called.astimezone(UTC))
+    assert deadline["late_at"] == datetime.fromisoformat(due) + timedelta(seconds=60)
+
+
+@pytest.fixture
+def shown(stack, admin_client):
+    """Returns the fields that the API gives for the heartbeat of the worker."""
+
+    def get(*fields):
+        answer = admin_client.get(f"/api/v1/services/{stack.services['worker'].pk}/heartbeats")
+        return tuple(answer.json()["heartbeats"][0][field] for field in fields)
+
+    return get
+
+
+def test_a_start_is_no_success_and_gives_the_duration_of_the_job(stack, add, shown, admin_client):
+    url = add(schedule="1h", grace="1m")
+    pages = (
+        f"/services/{stack.services['worker'].pk}/",
+        f"/services/heartbeats/{Heartbeat.objects.get().pk}/edit/",
+    )
+    assert job.head(f"{url}/start").status_code == 200
+    assert shown("state", "running", "called_at", "duration") == ("waiting", True, None, None)
+    assert all(">Running<" in admin_client.get(page).text for page in pages)
+    wait(stack, 45)
+    job.get(url)
+    assert shown("state", "running", "started_at", "duration") == ("ok", False, None, 45)
+    assert all("Took 45.0" in admin_client.get(page).text for page in pages)
+    wait(stack, 100)
+    assert not Incident.objects.exists()
+    job.get(url)
+    assert shown("duration") == (None,)
+
+
+@pytest.mark.parametrize("has_called", [True, False])
+def test_a_started_job_that_does_not_end_within_the_grace_period_is_late(
+    stack, add, admin_client, has_called
+):
+    url = add(schedule="1h", grace="30s")
+    if has_called:
+        job.get(url)
+    job.post(f"{url}/start")
+    wait(stack, 30)
+    assert not Incident.objects.exists()
+    wait(stack, 15)
+    assert "is late. Its job started at" in summary().error
+    assert 'heartbeat="orders",service="worker"} 0.0' in admin_client.get("/metrics").text
+    job.get(f"{url}/start")
+    wait(stack, 15)
+    assert not summary().incident.ended_at
+    job.get(url)
+    wait(stack, 15)
+    assert summary().incident.ended_at
+
+
+def test_a_start_or_a_log_neither_moves_the_deadline_nor_ends_a_failure(stack, add, shown):
+    url = add(schedule="1m", grace="1h")
+    job.get(f"{url}/start")
+    stack.now += timedelta(seconds=2)
+    job.get(f"{url}/-9")
+    before = shown("late_at", "called_at")
+    stack.now += timedelta(minutes=5)
+    assert [job.post(f"{url}/{suffix}").status_code for suffix in ("log", "start")] == [200, 200]
+    assert shown("late_at", "called_at", "failure", "duration") == (*before, "exit status -9", 2)
+
+
+def test_jobs_that_overlap_are_told_apart_by_their_run_ids(stack, add, shown):
+    url = add(schedule="1h", grace="1m")
+    for path in ("/start?rid=a", "/start?rid=B", "?rid=a"):
+        stack.now += timedelta(seconds=10)
+        job.get(url + path)
+    assert shown("state", "running", "duration") == ("ok", True, None)
+    stack.now += timedelta(seconds=55)
+    assert shown("state", "running") == ("late", False)
+    job.get(f"{url}/0?rid=b")
+    assert shown("state", "running", "duration") == ("ok", False, 65)
+
+
+def test_the_end_of_a_started_job_may_be_lost_while_chaosboard_is_down(stack, add, monkeypatch):
+    url = add(schedule="5m", grace="30s")
+    job.get(url)
+    wait(stack, 10)
+    job.get(f"{url}/start")
+    stop_everything(stack, monkeypatch)
+    wait(stack, 100)
+    assert not Incident.objects.exists()
+
+
+def test_a_longer_grace_period_applies_to_the_running_job(stack, add, shown, admin_client):
+    job.get(add(schedule="1h", grace="10s") + "/start")
+    admin_client.put(
+        f"/api/v1/services/heartbeats/{Heartbeat.objects.get().pk}", {"grace": "1m"}, "application/json"
+    )
+    stack.now += timedelta(seconds=55)
+    assert shown("state") == ("waiting",)
+    stack.now += timedelta(seconds=10)
+    assert shown("state") == ("late",)
+
+
+def test_the_end_of_a_job_gets_through_after_many_other_calls(stack, add, shown):
+    url = add()
+    assert {job.get(f"{url}/log").status_code for _ in range(20)} == {200}
+    assert [job.get(f"{url}/start").status_code for _ in range(11)] == [200] * 10 + [429]
+    assert [job.get(url).status_code for _ in range(2)] == [200, 429]
+    assert shown("state", "running") == ("ok", False)
+
+
+@pytest.mark.parametrize("suffix", ["/finish", "/start/0", "/$", "/1.5", "/%3Cb%3E", "/" + "9" * 80])
+def test_an_unknown_suffix_gets_a_short_answer_and_counts_as_no_call(add, shown, suffix):
+    answer = job.get(add() + suffix)
+    assert (answer.status_code, answer["Content-Type"], shown("state")) == (400, "text/plain", ("waiting",))
+    assert answer.text == "Unknown suffix. Use /start, /fail, /log, or an exit status such as /0.\n"
 
 
 def test_calls_are_limited_but_a_failure_gets_through(stack, add, caplog):
