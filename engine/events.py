@@ -197,7 +197,7 @@ class Fault(TypedDict):
     untested: Annotated[NotRequired[str], "why it did not test what it is for; empty if it did"]
     untested_cause: Annotated[
         NotRequired[str],
-        "`no hits`, `never active`, `cut short`, `unread`, `other`, or empty",
+        "`no hits`, `never active`, `cut short`, `unread`, `leaked`, `other`, or empty",
     ]
     effect: Annotated[NotRequired[str], "what was measured at the target so far; empty if not measured"]
     connections_hit: Annotated[NotRequired[int], "0 if the fault counts none, or only estimates them"]

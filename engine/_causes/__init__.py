@@ -35,6 +35,7 @@ class Cause(StrEnum):
     NEVER_ACTIVE = "never active"
     CUT_SHORT = "cut short"  # it ended early, or its measurements did
     UNREAD = "unread"  # TLS kept it from the calls
+    LEAKED = "leaked"  # traffic got past it
 
     # A node does no work. Remote hosts and plug-ins begin their answer with this value.
     NOT_RUNNING = "not running"  # it has no process

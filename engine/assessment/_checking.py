@@ -12,12 +12,13 @@ from engine.assessment._call_question.observed import Part
 from engine.assessment._proof import situations
 from engine.assessment.kinds import severity
 from engine.assessment.observations import Observation
-from engine.assessment.question_answers import _FOR_JOURNEY
+from engine.assessment.question_answers import _FOR_JOURNEY, why_leaked
 from engine.assessment.questions import LIFECYCLE, MIN_CALLS, Trait, named
 from engine.assessment.result import DEFECT, RISK, Cleared
 from engine.assessment.rules import RECOVERY, REGISTRY, About, Clear, Found, History, NotMeasured, Outcome
 from engine.assessment.sign import Sign
 
+AFTER_LEAK = "Check that nothing restarts the nodes or changes the firewall, and test again."
 HARM_IN_DOUBT = 15  # of one lost or repeated call that no application could avoid
 
 
@@ -57,6 +58,15 @@ def last_runs(checks: list[Checked]) -> list[Checked]:
 
 
 def check(observation: Observation, history: History, *kinds: str) -> Checked:
+    """A run in which traffic got past a fault may show a weakness, but rules none out."""
+    checked = _apply_rules(observation, history, *kinds)
+    if why := why_leaked(observation.result):
+        gap = NotMeasured(why.removesuffix("."), AFTER_LEAK, is_inconclusive=True)
+        return checked._replace(cleared=[], gaps=[*checked.gaps, gap])
+    return checked
+
+
+def _apply_rules(observation: Observation, history: History, *kinds: str) -> Checked:
     if observation.part:
         return _of_table(observation, observation.part)
     signs, gaps, history = [], [], [o for o in history if not (o.part or o.step.writes_data)]

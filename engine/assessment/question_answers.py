@@ -52,6 +52,8 @@ def _why_unchecked(result: Result) -> str:
         return f"The run ended early: {text.uncapitalize(result.ending_reason.rstrip('.'))}."
     if measured.why_not_recovered(result):
         return ""
+    if leak := why_leaked(result):
+        return leak
     if untested := next((fault.untested for fault in result.faults if fault.untested), ""):
         return f"The fault did not work as planned: {untested}."
     if result.locks:  # its rule tells whether the lock was tested
@@ -117,7 +119,14 @@ def _is_in_doubt(under: JourneyUnderFault, result: Result) -> bool:
     return bool(result.doubt) and has_failed and under.impact not in (FAILED, UNAFFECTED)
 
 
+def why_leaked(result: Result) -> str:
+    """Returns a sentence if traffic got past a fault of the run. Such a run closes no finding."""
+    return next((_why_untested(f) for f in result.faults if f.untested_cause == Cause.LEAKED), "")
+
+
 def _why_untested(fault: Fault) -> Reason:
+    if fault.untested_cause == Cause.LEAKED:
+        return Reason(f"The fault did not hold: {fault.untested}.", Cause.LEAKED)
     if fault.untested_cause == Cause.CUT_SHORT:  # as after a stall of the run itself
         return Reason(f"The fault did not last: {fault.untested}.", Cause.CUT_SHORT)
     if fault.untested_cause == Cause.UNREAD:

@@ -67,11 +67,15 @@ def rules(
 
 
 def connection_rules(
-    place: Place, how: PacketDisturbance, seconds: float, fixed: Sequence[Flow] = ()
+    place: Place,
+    how: PacketDisturbance,
+    seconds: float,
+    fixed: Sequence[Flow] = (),
+    users: Sequence[int] = (),
 ) -> dict[str, str]:
     """As `rules`, for `fixed` and the TCP connections that `_peer_connections` lists.
 
-    New connections to `place.ports` go to its queue.
+    New connections to `place.ports` go to its queue, and so do all that the `users` open.
     """
     lines, picked = [nft.lease(seconds)], _spared(place)
     for version, word in ((4, "ip"), (6, "ip6")):
@@ -80,7 +84,9 @@ def connection_rules(
         ends = f"{word} saddr . tcp sport . {word} daddr . tcp dport"
         picked.append(f"{nft.LEASED} {ends} @blocked{version} goto hurt;")
     picked += [f"{nft.LEASED} {_matching(flow)} goto hurt;" for flow in fixed]
-    opens = f"{nft.LEASED} tcp dport {_listed(place.ports)} tcp flags & (syn | ack) == syn goto {CHAIN};"
+    watched = [f"tcp dport {_listed(place.ports)}"] + [f"meta skuid {user}" for user in users]
+    queued = [f"{nft.LEASED} tcp flags & (syn | ack) == syn {match} goto {CHAIN};" for match in watched]
+    opens = " ".join([*_spared(place), *queued])
     lines += [
         f" chain {CHAIN} {{ }}",
         f" chain hit {{ {_COUNT} {_ANSWERS[how.get('answer', 'silence')]} }}",
@@ -214,9 +220,9 @@ def _picked(place: Place, between: str, end: str) -> list[str]:
         ways = [own + others + match for match in _at(place.ports, here)]
         if place.ports and between != "clients":  # what it opens to its peers itself
             ways += [own + peers + match for match in _at(place.theirs, end) if match]
-        if place.coordinators:
-            ways.append(f"tcp {end}port {_listed(place.coordinators)} ")
         lines += [f"meta nfproto ipv{version} {nft.LEASED} {match}goto hurt;" for match in ways]
+    if place.coordinators:  # also over an IP version at which the node itself has no address
+        lines.append(f"{nft.LEASED} tcp {end}port {_listed(place.coordinators)} goto hurt;")
     return lines
 
 

@@ -2,31 +2,37 @@
 
 The fault's actor asks the kernel which process has opened each TCP connection, and lists those between the nodes in the
 fault's table. A new connection waits in a packet queue for that answer. A listed one stays blocked after its process
-has died, so the data in its send buffer does not arrive.
+has died, so the data in its send buffer does not arrive. A node's failover manager counts as a part of the node.
 """
 
 import ipaddress
 import select
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from itertools import product
 
 from engine.drivers._kernel_rules import Flow, Place
-from engine.drivers._local.node_pids import callers_of
+from engine.drivers._local import followed_node
+from engine.drivers._local.followed_node import FollowedNode
+from engine.drivers._local.node_managers import managers_of
 from engine.errors import EngineError
 from engine.host import actor, listening, nft, packet_queue, ports, segments
+from engine.host._actors import actor_notes
 from engine.host.namespaces import enter_network
 from engine.host.segments import Ends
-from engine.host.tcp_sockets import Sockets
+from engine.host.tcp_sockets import SYN_SENT, TIME_WAIT, Sockets
+from engine.host.watchdog import Watchdog
 from engine.json_object import Json
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect
 from engine.target.disturbances import PacketDisturbance
 
-LOCAL, ANYWHERE = "local", "anywhere"  # in place of an address
+LOCAL = "local"  # in place of an address
+ALL_PORTS = range(1 << 16)
+MAX_HANG = 5  # seconds for which new connections may wait for an actor that hangs
 INTERVAL = 0.5  # seconds between two searches for restarted nodes and their connections
 MAX_KNOWN = 65_536  # sockets whose owner is remembered
 MAX_BATCH = 64  # packets to read in a row
@@ -39,8 +45,8 @@ def member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
     own_ports = {node.port, split_address(node.own_address)[1]}
     listeners = {(address, port) for address in addresses for port in own_ports}
     return {
-        "node": [node.name, node.own_address, node.control, node.control_params],
-        "listeners": sorted({*listeners, *_bound(pids, ports.TCP, LOCAL)}),
+        "name": node.name,
+        "listeners": sorted({*listeners, *_bound([*pids, *managers_of(pids)], ports.TCP, LOCAL)}),
         "datagrams": sorted(_bound(pids, ports.UDP, "")),
     }
 
@@ -52,11 +58,15 @@ def _bound(pids: list[int], tables: dict[str, str], wildcard: str) -> Iterator[L
         yield wildcard if is_wildcard else host, port
 
 
-def fixed_flows(captured: Captured, how: PacketDisturbance) -> list[Flow]:
-    """What needs no actor: gossip between the UDP ports of the nodes, and calls of electors on other hosts."""
+def fixed_flows(captured: Captured, how: PacketDisturbance, served: Sequence[Listener]) -> list[Flow]:
+    """What needs no actor: gossip between the UDP ports of the nodes, and calls of electors on other hosts.
+
+    The listeners `served` are blocked for every caller.
+    """
     own, *peers = captured["members"]
     hosts = [elector["host"] for elector in captured.get("electors", ()) if "host" in elector]
     arriving = [Flow("tcp", (host, 0), ("", port)) for host in hosts for port in captured["ports"]]
+    arriving += [Flow(protocol, ("", 0), listener) for listener in served for protocol in ("tcp", "udp")]
     senders = [sender for peer in peers for sender in peer["datagrams"]]
     for sender, receiver in product(senders, own["datagrams"]):
         versions = {ipaddress.ip_address(host).version for host, _ in (sender, receiver) if host}
@@ -73,29 +83,33 @@ class _Route:
     """The connections that a node or an elector opens to some listeners. `requests` is the direction in which it sends."""
 
     def __init__(
-        self, opener: Json, listeners: Sequence[Listener], requests: str, how: PacketDisturbance
+        self,
+        opener: FollowedNode,
+        listeners: Collection[Listener],
+        requests: str,
+        direction: str,
+        leak: str,
     ) -> None:
+        self.opener, self.listeners = opener, listeners
+        self.leak = leak  # what the report says if such a connection gets through
+        self._requests, self._direction = requests, direction
+
+    @property
+    def _pids(self) -> list[int]:
+        return self.opener.pids
+
+    def owned(self, inodes: Collection[int]) -> set[int]:
+        """Returns the sockets of the opener among these. It is recognized at its first call after a restart."""
         from engine.proxy.outgoing.caller import Caller  # its package loads the whole proxy
 
-        self._opener = opener
-        self.listeners = {(host, port) for host, port in listeners if port in how.get("ports", [port])}
-        self._requests, self._direction = requests, how.get("direction", "both")
-        self.caller = Caller([], whole=False)
-
-    def find_processes(self) -> None:
-        if "pid" in self._opener:
-            self.caller.pids = [self._opener["pid"]]
-            return
-        name, address, control, parameters = self._opener["node"]
-        node = Node(name, address, control=control, control_params=parameters)
-        try:
-            self.caller.pids = callers_of(node, [f"{host}:{port}" for host, port in self.listeners])
-        except EngineError:  # the node is down
-            self.caller.pids = []
+        if newcomers := self.opener.newcomers():
+            for pid in set(Caller(newcomers, whole=False).owners(inodes).values()):
+                self.opener.examine(pid)
+        return Caller(self._pids, whole=False).owned(inodes)
 
     def leads_to(self, ends: Ends) -> bool:
         address = ipaddress.ip_address(ends.destination)
-        hosts = [str(address), ANYWHERE] + [LOCAL] * (address.is_loopback or ends.source == ends.destination)
+        hosts = [str(address)] + [LOCAL] * (address.is_loopback or ends.source == ends.destination)
         return any((host, ends.destination_port) in self.listeners for host in hosts)
 
     def blocked(self, ends: Ends) -> Iterator[Ends]:
@@ -105,16 +119,45 @@ class _Route:
             yield ends.reversed()
 
 
+class _CoordinatorRoute(_Route):
+    """All calls of a node's manager but those to members, since it turns to any server of its store that it knows."""
+
+    def __init__(self, node: FollowedNode, captured: Captured, direction: str) -> None:
+        known = [split_address(address) for address in captured["coordinators"]]
+        leak = f"{captured['name']} still reached its coordinator"
+        super().__init__(node, known, "from-node", direction, leak)
+        self._passing = {*captured["member_ports"], *captured["spared"]}
+
+    @property
+    def _pids(self) -> list[int]:
+        return self.opener.managers
+
+    def leads_to(self, ends: Ends) -> bool:
+        return self._passing.isdisjoint((ends.source_port, ends.destination_port))
+
+
 def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
     own, *peers = captured["members"]
-    coordinators = [(ANYWHERE, split_address(address)[1]) for address in captured.get("coordinators", ())]
-    electors = [elector for elector in captured.get("electors", ()) if "pid" in elector]
-    routes = [
-        _Route(own, [listener for peer in peers for listener in peer["listeners"]], "from-node", how),
-        _Route(own, coordinators, "from-node", {"direction": how.get("direction", "both")}),
-        *(_Route(opener, own["listeners"], "to-node", how) for opener in (*peers, *electors)),
+    name, direction = own["name"], how.get("direction", "both")
+    node = FollowedNode(captured["followed"][name])
+    openers = {peer["name"]: captured["followed"][peer["name"]] for peer in peers}
+    for elector in captured.get("electors", ()):
+        if "pid" in elector:
+            openers[f"the elector at {elector['name']}"] = followed_node.capture(None, [elector["pid"]])
+
+    def meant(members: Sequence[Json]) -> set[Listener]:
+        listeners = (listener for member in members for listener in member["listeners"])
+        return {(host, port) for host, port in listeners if port in how.get("ports", [port])}
+
+    routes = [_Route(node, meant(peers), "from-node", direction, f"{name} still reached another node")]
+    routes += [
+        _Route(FollowedNode(opener), meant([own]), "to-node", direction, f"{who} still reached {name}")
+        for who, opener in openers.items()
     ]
-    return [route for route in routes if route.listeners]
+    routes = [route for route in routes if route.listeners]
+    return (
+        [*routes, _CoordinatorRoute(node, captured, direction)] if captured.get("manager_users") else routes
+    )
 
 
 def watched_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
@@ -146,34 +189,56 @@ class Traffic:
         return self._between != "peers" and (is_request or is_response)
 
     def _find_opener(self, ends: Ends, inode: int) -> _Route | None:
-        return next((r for r in self._routes if inode and r.leads_to(ends) and r.caller.owned([inode])), None)
+        return next((r for r in self._routes if inode and r.leads_to(ends) and r.owned([inode])), None)
 
 
 class _Blocklist:
-    """The sets of blocked connections in the table of `mark`."""
+    """The sets of blocked connections in the table of `mark`. `leak` says what has got past them, if anything has."""
 
     def __init__(self, mark: str, routes: Sequence[_Route]) -> None:
         self._table, self._routes = nft.table_of(mark), routes
         self._sockets, self._session = Sockets(), nft.Session()
         self._listed: set[Ends] = set()
+        self._opening: dict[
+            Ends, _Route
+        ] = {}  # listed at their first packet, so their handshake must never end
+        self.leak = ""
 
-    def add_open(self, watched: Sequence[int]) -> None:
-        inodes = {socket.inode: ends for ends, socket in self._sockets.open_to(watched)}
-        self._change("add", self._between_nodes(inodes) - self._listed)
+    def add_open(self, watched: Collection[int], *, is_first: bool = False) -> None:
+        """After the first time, an established connection that is not listed has passed the queue unrecognized."""
+        sockets = dict(self._sockets.open_to(watched))
+        for ends, route in self._between_nodes({s.inode: ends for ends, s in sockets.items()}):
+            if unlisted := {*route.blocked(ends)} - self._listed:
+                self._change("add", unlisted)
+                if not is_first and sockets[ends].state != SYN_SENT:
+                    self.leak = route.leak
 
     def add_new(self, ends: Ends) -> None:
         """A client may get the port of a blocked connection that has ended, which then leaves the list."""
         socket = self._sockets.find(ends)
-        blocked = self._between_nodes({socket.inode: ends} if socket else {})
+        blocked: set[Ends] = set()
+        self._opening.pop(ends, None)
+        for _, route in self._between_nodes({socket.inode: ends} if socket else {}):
+            blocked.update(route.blocked(ends))
+            if not self._sockets.find(ends.reversed()):  # else an earlier connection has left a socket there
+                self._opening[ends] = route
         self._change("add", blocked - self._listed)
         self._change("delete", ({ends, ends.reversed()} & self._listed) - blocked)
 
-    def _between_nodes(self, inodes: dict[int, Ends]) -> set[Ends]:
-        blocked: set[Ends] = set()
+    def verify(self) -> None:
+        """A connection that has opened and closed since the last call leaves a socket in TIME_WAIT at one end."""
+        for ends, route in list(self._opening.items()):
+            own, far = self._sockets.find(ends), self._sockets.find(ends.reversed())
+            if (own and own.state != SYN_SENT) or (far and far.state == TIME_WAIT):
+                self.leak = route.leak
+            if not own:
+                del self._opening[ends]
+        self.leak = next((route.leak for route in self._routes if route.opener.was_missed), self.leak)
+
+    def _between_nodes(self, inodes: dict[int, Ends]) -> Iterator[tuple[Ends, _Route]]:
         for route in self._routes:
-            if candidates := [inode for inode, ends in inodes.items() if route.leads_to(ends)]:
-                blocked.update(*(route.blocked(inodes[inode]) for inode in route.caller.owned(candidates)))
-        return blocked
+            if candidates := [inode for inode, ends in inodes.items() if inode and route.leads_to(ends)]:
+                yield from ((inodes[inode], route) for inode in route.owned(candidates))
 
     def _change(self, verb: str, changed: set[Ends]) -> None:
         if changed:
@@ -191,14 +256,16 @@ def block(
     place: str, captured: Captured, mark: str, how: PacketDisturbance, alive: Callable[[], bool]
 ) -> None:
     """Keeps the table of `mark` in the network namespace at `place` up to date while `alive()`."""
-    routes, watched = _routes(captured, how), watched_ports(captured, how)
+    routes, watchdog = _routes(captured, how), Watchdog()
+    watched = ALL_PORTS if captured.get("manager_users") else watched_ports(captured, how)
     _follow(routes)
     enter_network(place)
     queue, blocklist = packet_queue.Queue(), _Blocklist(mark, routes)
     queue.attach(mark)
-    blocklist.add_open(watched)
+    blocklist.add_open(watched, is_first=True)
     actor.acting()
     while alive():
+        watchdog.feed(MAX_HANG)
         end = time.monotonic() + INTERVAL
         while (left := end - time.monotonic()) > 0 and select.select([queue.socket], [], [], left)[0]:
             for packet in queue.receive(MAX_BATCH):
@@ -206,6 +273,9 @@ def block(
                     blocklist.add_new(segment.ends)
                 queue.accept(packet)
         blocklist.add_open(watched)
+        blocklist.verify()
+        if blocklist.leak and not actor_notes.read(mark):
+            actor_notes.write(mark, {"leak": blocklist.leak})
 
 
 def effect(mark: str) -> Effect:
@@ -214,6 +284,8 @@ def effect(mark: str) -> Effect:
         return Effect(False, interrupted=True)
     table = nft.table_of(mark)
     holds = nft.is_live(nft.order(f"list set inet {table} live")) and bool(actor.left(mark))
+    if leak := actor_notes.read(mark).get("leak"):
+        return Effect(holds, leak, enough=False, leaked=True)
     return Effect.counted(holds, nft.counted(nft.order(f"list chain inet {table} hit")), "packet")
 
 
@@ -225,15 +297,16 @@ def detach(mark: str) -> None:
 
 
 def _follow(routes: Sequence[_Route]) -> None:
-    for route in routes:
-        route.find_processes()
-    threading.Thread(target=_follow_restarts, args=[routes], daemon=True).start()
+    openers = {route.opener for route in routes}
+    for opener in openers:
+        opener.search()
+    threading.Thread(target=_follow_restarts, args=[openers], daemon=True).start()
 
 
-def _follow_restarts(routes: Sequence[_Route]) -> None:
+def _follow_restarts(openers: Collection[FollowedNode]) -> None:
     """Runs in a thread, since a driver may take its time and clients wait in the queue."""
     while True:
         time.sleep(INTERVAL)  # no event tells of a restart
-        for route in routes:
+        for opener in openers:
             with suppress(OSError):
-                route.find_processes()
+                opener.search()

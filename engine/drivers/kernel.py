@@ -10,11 +10,12 @@ from typing import ClassVar
 from engine.drivers import _peer_connections, control
 from engine.drivers._electors import cutting
 from engine.drivers._kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
+from engine.drivers._local import followed_node, node_managers
 from engine.drivers._local.node_pids import pids_of
 from engine.drivers._queued_packets import QUEUED, QueuedPackets, resolved
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import actor, listening, networks, nft, packet_queue, processes, shaping
-from engine.host.managers import patroni
+from engine.host._actors import actor_notes
 from engine.host.ports import TCP, sockets
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack, Shaping
@@ -75,14 +76,13 @@ class Kernel(QueuedPackets):
         own = resolved(node) if shared else here
         alike = _alike(own, theirs) if shared else []
         redirected = [] if shared else [ports for _, *ports in networks.inside(place, nft.redirects)]
-        captured = {
+        captured: Captured = {
             "namespace": namespace,
             "pid": processes.identity(pids[0]),
             "pids": pids,
-            "neighbors": {
-                name: family
-                for name, family in seen.items()
-                if _within(family, namespace) and {*family}.isdisjoint(pids)
+            "followed": {
+                each.name: followed_node.capture(each, seen.get(each.name, pids))
+                for each in (node, *(peer for peer in peers if _is_apart(peer, seen[peer.name], pids)))
             },
             "name": node.name,
             "shared": shared,
@@ -91,6 +91,7 @@ class Kernel(QueuedPackets):
             "peers": theirs,
             "alike": _sharing(node.name, alike) if alike else "",
             "ports": networks.listening(pids, pids[0]) if shared else [],
+            "manager_ports": networks.listening(node_managers.managers_of(pids), pids[0]) if shared else [],
             "port": _own_port(node),
             "listening": [] if shared else sorted({*sockets(pids[0], TCP).values()}),
             "forwarded": not shared and networks.is_forwarded(place, resolved(node)),
@@ -106,7 +107,7 @@ class Kernel(QueuedPackets):
         if (
             alike
             and all(_is_local(peer, seen[peer.name], namespace) for peer in peers)
-            and all(pids[:1] != family[:1] for family in seen.values())  # one process has no sides
+            and all(peer.name in captured["followed"] for peer in peers)
             and packet_queue.available()
         ):
             captured["members"] = [
@@ -126,20 +127,26 @@ class Kernel(QueuedPackets):
             return None
         by_process = "members" in captured and between == "peers"
         place = _place(captured, {"between": "all" if by_process else between})
-        kept: Captured = {key: captured[key] for key in ("name", "namespace", "members") if key in captured}
+        needed = ("name", "namespace", "members", "followed")
+        kept: Captured = {key: captured[key] for key in needed if key in captured}
         return {**kept, "between": between, "place": asdict(place)}
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
         """The ports of etcd are cut at every address, since Patroni would turn to another member."""
-        found = patroni.coordinators(pids_of(node))
-        spared = WEB_PORTS if captured["shared"] else ()
+        of_manager = node_managers.capture(pids_of(node))
+        found, spared = of_manager["coordinators"], WEB_PORTS if captured["shared"] else ()
         blocked = [address for address in found if split_address(address)[1] not in spared]
         if found and not blocked:
             raise Refused(
                 f"Can't cut {node.name} off from the coordinator at {join(found)}: other programs call that port too.",
                 "Set `coordinator: keep`, and add a second partition whose `to` names the coordinator.",
             )
-        return {**captured, "coordinators": blocked, "electors": cutting.capture(node, captured)}
+        return {
+            **captured,
+            **of_manager,
+            "coordinators": blocked,
+            "electors": cutting.capture(node, captured),
+        }
 
     def tell_apart(self, captured: Captured, how: PacketDisturbance) -> None:
         asked = how.get("ports", [])
@@ -160,8 +167,10 @@ class Kernel(QueuedPackets):
         if not (entry := networks.path(captured["namespace"])):
             raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
         if _by_connection(captured, how):
-            fixed, seconds = _peer_connections.fixed_flows(captured, how), until - time.time()
-            networks.inside(entry, lambda: nft.make(mark, connection_rules(place, how, seconds, fixed)))
+            fixed = _peer_connections.fixed_flows(captured, how, _closed_to_all(captured, how))
+            seconds = until - time.time()
+            table = connection_rules(place, how, seconds, fixed, captured.get("manager_users", ()))
+            networks.inside(entry, lambda: nft.make(mark, table))
             actor.start(mark)
             networks.inside(entry, lambda: nft.renew(mark, seconds))  # the partition begins only now
             return
@@ -200,6 +209,7 @@ class Kernel(QueuedPackets):
             networks.inside(entry, lambda: nft.drop(mark) if captured["shared"] else _drop(mark))
         if "members" in captured:
             actor.end(mark)
+            actor_notes.forget(mark)
 
     def undisturbed(self, captured: Captured, mark: str) -> ReadBack:
         name = captured["name"]
@@ -323,13 +333,32 @@ def _within(pids: list[int], namespace: int) -> bool:
         return False
 
 
+def _is_apart(peer: Node, theirs: list[int], own: list[int]) -> bool:
+    """Whether the peer has other processes of this host than the node, now or when it is back."""
+    return theirs[0] != own[0] if theirs else peer.control in ("process", "systemd")
+
+
 def _is_local(peer: Node, pids: list[int], namespace: int) -> bool:
     """Whether the peer's processes can be seen in that network, now or when it is back."""
     return _within(pids, namespace) if pids else peer.control in ("process", "systemd")
 
 
 def _by_connection(captured: Captured, how: PacketDisturbance) -> bool:
-    return "members" in captured and bool(how.get("cut")) and how.get("between", "peers") == "peers"
+    """A node that is cut off from all others must not call its peers either, which its own ports can't prevent."""
+    between = how.get("between", "peers")
+    has_peers = between == "peers" or (between == "all" and "ports" not in how)
+    return "members" in captured and bool(how.get("cut")) and has_peers
+
+
+def _closed_to_all(captured: Captured, how: PacketDisturbance) -> list[tuple[str, int]]:
+    """Returns the addresses and ports of a node that is cut off from its clients too."""
+    addresses = sorted({*captured["mine"], *captured["served"]}) if how.get("between") == "all" else []
+    return [(address, port) for address in addresses for port in _own_ports(captured, how)]
+
+
+def _own_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
+    """A partition includes the manager's ports, at which the other members ask whether the leader is still there."""
+    return sorted({*captured["ports"], *(captured.get("manager_ports", ()) if how.get("cut") else ())})
 
 
 def _addresses(peer: Node, pids: list[int], shared: int) -> list[str]:
@@ -392,14 +421,14 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
     alike = _alike(own, captured["peers"])
     if alike and between == "peers":
         raise Refused(captured["alike"])
-    ports = [captured["port"]] if between == "clients" else captured["ports"]
+    ports = [captured["port"]] if between == "clients" else _own_ports(captured, how)
     if not ports:
         raise Refused(
             f"{captured['name']} shares its network with other processes, and listens on no known port.",
             "Wait until the process listens on its port, or give it its own network namespace.",
         )
     peers = () if alike else tuple(theirs)  # on one host, only the port tells clients from peers
-    known = sorted({*captured.get("theirs", ()), *captured["ports"]})
+    known = sorted({*captured.get("theirs", ()), *_own_ports(captured, how)})
     if asked:
         ports, known = [p for p in asked if p in (captured["port"], *captured["bound"])], list(asked)
     if alike or between == "clients":  # clients may know another of its addresses, as ::1 for localhost

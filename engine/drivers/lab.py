@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from engine import state
+from engine.drivers._local import followed_node, node_managers
 from engine.drivers._local.node_pids import pids_of
 from engine.drivers.process import Process, _dropping
 from engine.errors import EngineError, Refused, Unreachable
 from engine.host import processes, respawn, shaping
-from engine.host.managers import patroni
 from engine.host.processes import Identity
 from engine.installation import ENGINE
 from engine.lab import records, switch
@@ -86,9 +86,16 @@ class Lab(Process):
         }
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
-        record, found = self._record(), patroni.coordinators(pids_of(node))
-        seats = {record.seat_at(split_address(address)[0]) for address in found} & set(captured["seats"])
-        return {**captured, "peers": sorted({*captured["peers"], *seats}), "coordinators": found}
+        record, pids = self._record(), pids_of(node)
+        of_manager = node_managers.capture(pids)
+        seats = {record.seat_at(split_address(address)[0]) for address in of_manager["coordinators"]}
+        peers = sorted({*captured["peers"], *(seats & set(captured["seats"]))})
+        return {
+            **captured,
+            **of_manager,
+            "peers": peers,
+            "followed": {node.name: followed_node.capture(node, pids)},
+        }
 
     def disturb_packets(self, captured: Captured, mark: str, how: PacketDisturbance, until: float) -> None:
         what = how.copy()

@@ -8,11 +8,12 @@ from typing import ClassVar, cast
 
 from engine import proxy, state
 from engine.drivers import control
+from engine.drivers._local import followed_node, node_managers
 from engine.drivers._local.node_pids import pids_of
 from engine.drivers.link import Link
 from engine.drivers.process import Process
 from engine.errors import EngineError, Refused, Unreachable
-from engine.host.managers import patroni
+from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node, split_address
 from engine.target.capabilities import Captured, Effect, ReadBack
@@ -113,12 +114,15 @@ class Linked(Process):
             driver.prepare(peer)
             captured["peers"][peer.name] = driver.listens()
             captured["members"][peer.name] = driver.members(peer)
+        captured["followed"] = {each.name: _followed(each) for each in (node, *peers)}
+        for name, followed in captured["followed"].items():
+            captured["members"][name] += [manager["pid"] for manager in followed["manager"]]
         self._tell_apart(captured)
         return captured
 
     def with_coordinators(self, node: Node, captured: Captured) -> Captured:
         """Sentinels are cut off as `companions` of the peers. Patroni's calls to etcd pass no door of a node."""
-        if found := patroni.coordinators(pids_of(node)):
+        if found := node_managers.coordinators(pids_of(node)):
             raise Refused(
                 f"The `linked` driver can't cut {node.name} off from the coordinator at {join(found)}.",
                 "Use the `process` driver as root, or set `coordinator: keep`.",
@@ -176,6 +180,12 @@ class Linked(Process):
         if left:
             return ReadBack(False, f"the links {', '.join(left)} still have the fault")
         return ReadBack(True, f"the fault is gone from the links of {captured['name']} and its peers")
+
+
+def _followed(node: Node) -> Json:
+    with suppress(EngineError):  # the node is down
+        return followed_node.capture(node, pids_of(node))
+    return followed_node.capture(node, [])
 
 
 def _on_links(how: PacketDisturbance) -> LinkDisturbance:

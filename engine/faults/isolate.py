@@ -43,7 +43,9 @@ class Isolate(Fault):
         if gone is None:
             return Effect(None)
         networks = count(len(captured["networks"]), "network")
-        return Effect(False) if gone else Effect(True, f"disconnected {node.name} from {networks}")
+        if gone:
+            return Effect(False, interrupted=True, leaked=True)
+        return Effect(True, f"disconnected {node.name} from {networks}")
 
     def heal(self, driver: CanIsolate, node: Node, captured: Captured, mark: str) -> None:
         driver.rejoin(captured, mark)

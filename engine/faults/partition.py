@@ -20,6 +20,7 @@ from engine.target.capabilities import (
     Captured,
     CutsCoordinator,
     Delayed,
+    Effect,
     Either,
     Filter,
     Needs,
@@ -161,24 +162,43 @@ class Partition(_PacketFault):
             note = f"cut off from the coordinator at {join(found)}"
         if found := sorted({elector["name"] for elector in packets.get("electors", ())}):
             note = f"cut off from the {kinds.of(node.kind).coordinator} at {join(found)}"
-        if "members" in packets and self.between == "peers":  # connections pass until its actor has started
+        if "members" in packets and self.between != CLIENTS:  # connections pass until its actor has started
             return Delayed.by(time.monotonic() - began, note or "")
         return note
 
+    def effect(self, driver: Any, node: Node, captured: Captured, mark: str) -> Effect:
+        """A partition must hold until its end, unless it has ended with the node whose clients or calls it blocked."""
+        measured = super().effect(driver, node, captured, mark)
+        if measured.holds is not False or self.to:
+            return measured
+        if self.between == CLIENTS:
+            return measured if "packets" in captured else replace(measured, interrupted=True)
+        if _leaks.is_down_with_its_network(node, captured["packets"]):
+            return Effect(True)
+        return measured if measured.leaked else Effect(False, interrupted=True, leaked=True)
+
     def why_bypassed(self, node: Node, captured: Captured, injected_at: float) -> str:
         """Keeps the first finding, since its evidence ends with the connection."""
-        if self.between != "peers" or self.direction == "from-node" or self.ports:
-            return ""
         if "bypassed" not in captured:
-            callers = [_leaks.peers(captured.get("packets", {}), injected_at)]
             try:
-                if self.coordinator == "cut":
-                    callers.append(_leaks.electors(node, captured, injected_at))
+                if leak := self._leak(node, captured, injected_at):
+                    captured["bypassed"] = leak
             except Refused as refused:
                 return refused.message.rstrip(".")
-            if any(callers):
-                captured["bypassed"] = f"{', and '.join(filter(None, callers))} still reached {node.name}"
         return str(captured.get("bypassed", ""))
+
+    def _leak(self, node: Node, captured: Captured, injected_at: float) -> str:
+        if "calls" in captured and self.direction != "from-node":
+            return _leaks.of_calls(node, captured["calls"], injected_at)
+        if self.between == CLIENTS or self.ports:
+            return ""
+        peers, reached = _leaks.of_nodes(node, captured.get("packets", {}), self.direction, injected_at)
+        callers = [join(peers)] if peers else []
+        if self.coordinator == "cut" and self.between == "peers" and self.direction != "from-node":
+            callers += filter(None, [_leaks.electors(node, captured, injected_at)])
+        if callers:
+            return f"{', and '.join(callers)} still reached {node.name}"
+        return f"{node.name} still reached {join(reached)}" if reached else ""
 
     def announced(self, target: Target) -> str:
         return super().announced(target) + (
@@ -215,7 +235,7 @@ class Partition(_PacketFault):
         selection = super().aim(target, leader, dice, busy)
         if self.between != "clients" and self._cuts_coordinator(target):
             selection = replace(selection, pieces=_with_coordinator(selection.pieces, selection.nodes))
-        setup = ACTOR_SETUP if self.between == "peers" and _is_at_one_address(target) else 0.0
+        setup = ACTOR_SETUP if self.between != CLIENTS and _is_at_one_address(target) else 0.0
         return replace(selection, links=self._links_of(selection.nodes, target), setup=setup)
 
     def _links_of(self, nodes: Sequence[str], target: Target) -> tuple[Pair, ...]:

@@ -18,6 +18,7 @@ _WRITE_QUEUE, _USER = _INODE - 8, _INODE - 4
 _KEEPALIVE_TIMER = 2
 _INFO = 2  # INET_DIAG_INFO: the attribute with struct tcp_info
 _LAST_DATA_RECEIVED = 52  # its offset in that struct; milliseconds ago
+_BYTES_RECEIVED = 128  # the offset of this 64-bit counter in that struct
 _ANY_COOKIE = b"\xff" * 8
 
 
@@ -69,11 +70,13 @@ class Sockets:
         """All open ones whose peer has one of these ports."""
         return ((ends, _socket(answer)) for ends, answer in self._dump(states, ports))
 
-    def receiving(self, seconds: float) -> Iterator[tuple[Ends, Socket]]:
-        """All established ones that have connected or received data within the last seconds."""
+    def receiving(self, seconds: float, *, only_data: bool = False) -> Iterator[tuple[Ends, Socket]]:
+        """All established ones that have received data within the last seconds, or connected unless `only_data`."""
         for ends, answer in self._dump([ESTABLISHED], range(1 << 16), 1 << (_INFO - 1)):
             info = netlink.attributes(answer[_INODE + 4 :]).get(_INFO)
-            if info and struct.unpack_from("=I", info, _LAST_DATA_RECEIVED)[0] < seconds * 1000:
+            if not info or (only_data and not any(info[_BYTES_RECEIVED : _BYTES_RECEIVED + 8])):
+                continue
+            if struct.unpack_from("=I", info, _LAST_DATA_RECEIVED)[0] < seconds * 1000:
                 yield ends, _socket(answer)
 
     def _dump(

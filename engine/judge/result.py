@@ -79,7 +79,9 @@ class Fault(JsonObject):
         False
     )
     summary: Annotated[str, "in a few words, as in `cache cut off`"] = ""
-    untested_cause: Annotated[str, "`no hits`, `never active`, `cut short`, `unread`, `other`, or empty"] = ""
+    untested_cause: Annotated[
+        str, "`no hits`, `never active`, `cut short`, `unread`, `leaked`, `other`, or empty"
+    ] = ""
     ended_at: Annotated[float | None, "when it really ended, as when a killed node ran again"] = None
     started_by_rollback: Annotated[
         bool | None, "true if chaosboard started the node again, false if a supervisor did; null if unknown"

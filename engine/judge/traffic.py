@@ -40,7 +40,7 @@ def traffic(fault: Fault, flows: Mapping[str, Readings], ns: Callable[[float], i
         reached = [n for n in fault.nodes if n in flows and _passed(flows[n], since, ns(healing))]
         if reached:
             why = f"clients still reached {text.join(reached)}"
-            fault = replace(fault, untested=why, untested_cause=Cause.OTHER.value)
+            fault = replace(fault, untested=why, untested_cause=Cause.LEAKED.value)
     return replace(fault, traffic=tuple(rows))
 
 

@@ -37,6 +37,7 @@ class Sampler:
         self._held = 0.0  # seconds
         self._holds = False
         self._is_interrupted = False
+        self._leak: Effect | None = None  # the first sample that showed one
         self._stopped_at: int | None = None  # monotonic ns
         self._deadline = 0.0  # for the last sample, in monotonic seconds
         self._lock = threading.Lock()
@@ -64,6 +65,8 @@ class Sampler:
         has_stopped = self._fault.continuous and self._holds and not effect.holds
         ended = effect.ended or effect.interrupted or has_stopped
         self._is_interrupted = effect.interrupted
+        if effect.leaked and not self._leak:
+            self._leak = effect
         if effect.holds or effect.ended or not self._held:
             self.figure = effect if effect.text or not self._held else self.figure
         if effect.holds:
@@ -121,6 +124,12 @@ class Sampler:
         if not self.figure or not self._held or self.figure.enough:
             return ""
         return Reason(self.text, Cause.UNREAD if self.figure.unread else Cause.OTHER)
+
+    def why_leaked(self, ends: int, planned: float) -> str:
+        """Returns what got past the fault at any time. The arguments are those of `why_too_short`."""
+        if not self._leak:
+            return ""
+        return self._leak.text or self.why_too_short(ends, planned)
 
     def why_too_short(self, ends: int, planned: float) -> str:
         """Why the fault held too briefly, if it held at all; `ends` is its planned end in monotonic ns."""

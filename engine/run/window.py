@@ -169,6 +169,8 @@ class FaultWindow:
         """Why the fault was not in place for long enough on every node; "" if it was."""
         if unhurt := [sampler.node for sampler in self.samplers if sampler.never_held]:
             return Reason(f"no effect on {join(list(dict.fromkeys(unhurt)))}", Cause.NEVER_ACTIVE)
+        if leaks := [why for s in self.samplers if (why := s.why_leaked(self.ends, self._expected))]:
+            return Reason(leaks[0], Cause.LEAKED)
         if self.missed:
             return self.why_missed
         reasons = [

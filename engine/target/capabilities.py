@@ -94,6 +94,7 @@ class Effect:
     mechanism: str = ""  # see `Fault.mechanism_of`
     interrupted: bool = False  # its rules or its process were removed, as by a reload of nftables
     absent: bool = False  # the victim is down or frozen now, so nothing should answer at the node's address
+    leaked: bool = False  # traffic has got past it: as `text` says, or else because it was interrupted
 
     @classmethod
     def counted(cls, holds: bool, hits: int, unit: str, *, estimated: bool = False) -> "Effect":

@@ -19,7 +19,7 @@ from engine.parameters import build
 from engine.target import Node, NodeDocument
 from engine.target.capabilities import Effect, ReadBack
 from engine.target.connection import Connection
-from engine.undo.store import UndoRecord
+from engine.undo.store import UndoRecord, remaining
 
 MIN_RETRY_DELAY = 0.5  # seconds until one that is not gone yet is healed again; doubled after each try
 STAY_UP_INTERVAL = 0.1  # seconds
@@ -106,8 +106,10 @@ def effect(record: UndoRecord) -> Effect:
             measured = replace(measured, mechanism=fault.mechanism_of(driver, record.captured))
         else:
             return Effect(None)
-        if bypassed and measured.holds:
-            return replace(measured, text=bypassed, enough=False, hits=None)
+        if remaining(record) <= 0:  # its rules have expired as planned
+            return replace(measured, leaked=False)
+        if bypassed:
+            return replace(measured, text=bypassed, enough=False, hits=None, leaked=True)
         return measured
     except Exception as error:
         return Effect(None, _in_words(error))

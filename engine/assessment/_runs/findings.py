@@ -8,6 +8,7 @@ from engine.assessment._runs import alerts, failures, timing
 from engine.assessment._runs.record import RunRecord
 from engine.assessment.plan_parts import PART, SLOW
 from engine.assessment.plan_scope import RECOVERY_TIMEOUT
+from engine.assessment.question_answers import why_leaked
 from engine.assessment.result import Finding
 from engine.assessment.rules import About
 from engine.judge import _power
@@ -47,6 +48,8 @@ def findings_of(record: RunRecord) -> list[Finding]:
 
 def why_not_cleared(record: RunRecord, finding: Finding) -> str:
     """Returns "" if this later run would have shown the finding, and did not. The finding may be an assessment's."""
+    if leak := why_leaked(record.result):
+        return leak
     is_repeat = finding.experiment == record.experiment_id
     if is_repeat and finding.kind in alerts.KINDS:
         return alerts.why_not_gone(record, finding)

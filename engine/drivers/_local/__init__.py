@@ -3,6 +3,8 @@
 __all__ = [
     "calls_in_kernel",
     "exit_watch",
+    "followed_node",
+    "node_managers",
     "node_pids",
     "node_supervision",
     "process_limits",

@@ -58,7 +58,9 @@ class InKernel:
             "found": _resolved(node, pids[0], to, addresses),
             "proxied": proxied,
             "serves": _serves(node, to),
-            "origin": newcomers.origin(pids[0]) if any("answer" in how for how in hows) else None,
+            "origin": newcomers.origin(pids[0])
+            if any(how.keys() & {"answer", "cut"} for how in hows)
+            else None,
         }
 
     def begin(self, captured: Captured, mark: str) -> str:

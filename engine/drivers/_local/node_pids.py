@@ -4,9 +4,9 @@ import json
 from collections.abc import Iterable
 
 from engine.drivers._base import control
+from engine.drivers._local.node_managers import coordinators, managers_of
 from engine.errors import Unreachable
 from engine.host._processes import host_snapshot
-from engine.host.managers import patroni
 from engine.target import Node
 from engine.target.capabilities import Family, Pids
 
@@ -33,7 +33,7 @@ def pids_of(node: Node) -> list[int]:
 def callers_of(node: Node, addresses: Iterable[str]) -> list[int]:
     """The processes that make the node's calls to these addresses: those to etcd are Patroni's, not its server's."""
     pids, ports = pids_of(node), {address.rpartition(":")[2] for address in addresses}
-    if any(address.rpartition(":")[2] in ports for address in patroni.coordinators(pids)):
-        apart = [pid for pid in patroni.processes_of(pids) if pid not in pids]
-        return apart or pids
-    return pids
+    apart = [pid for pid in managers_of(pids) if pid not in pids]
+    if apart and any(address.rpartition(":")[2] in ports for address in coordinators(pids)):
+        return apart
+    return [*pids, *apart]

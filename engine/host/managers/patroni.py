@@ -13,6 +13,13 @@ from engine.host import callers, networks, postmasters
 
 SETTINGS = "patroni.dynamic.json"  # Patroni's copy of the cluster's settings, in the data directory
 _DATA_DIR = re.compile(r"""\bdata_dir["']?\s*:\s*(?:"([^"]+)"|'([^']+)'|([^\s,}]+))""")
+_STORES = "(?:etcd3?|consul|zookeeper)"
+# A store's settings are in braces, or in the indented lines below its name.
+_STORE = re.compile(rf"""\b{_STORES}["']?\s*:\s*\{{[^}}]*|^{_STORES}:.*(?:\n[ \t].*|\n$)*""", re.MULTILINE)
+_HOSTS = re.compile(r"""\b(?:hosts?|url|proxy)["']?\s*:(.*?)(?=\b[a-z_]+(?::\s|["']\s*:)|\Z)""", re.DOTALL)
+_HOSTS_VARIABLE = re.compile(rf"PATRONI_{_STORES}_(?:hosts?|url|proxy)", re.IGNORECASE)
+_ADDRESS = re.compile(r"(\[[0-9A-Fa-f:]+\]|(?<![\w.-])[\w.-]+):([0-9]{1,5})(?![\w.:@-])")
+_COMMENT = re.compile(r"(?:^|[ \t])#.*", re.MULTILINE)
 
 
 def has_started(data: Path, argv: Sequence[str]) -> bool:
@@ -51,11 +58,29 @@ def processes_of(pids: Sequence[int]) -> list[int]:
 
 
 def coordinators(pids: Sequence[int]) -> list[str]:
-    """Where the Patroni of a node is connected to etcd, or to whichever store holds the leader's lock."""
+    """Where the Patroni of a node reaches etcd, or whichever store holds the leader's lock.
+
+    Its configuration adds the ports to which it is not connected at the moment.
+    """
     managers = processes_of(pids)
     own = networks.listening([*pids, *managers], pids[0]) if managers else []  # also those of other members
     called = {address for pid in managers for address in callers.opened_by(pid)}
+    connected = {int(address.rpartition(":")[2]) for address in called}
+    called |= {f"{host}:{port}" for pid in managers for host, port in _stores(pid) if port not in connected}
     return sorted(address for address in called if int(address.rpartition(":")[2]) not in own)
+
+
+def _stores(pid: int) -> list[tuple[str, int]]:
+    """Returns the hosts and ports that a Patroni's environment and configuration name for its store."""
+    values = []
+    with contextlib.suppress(OSError, psutil.Error):
+        process = psutil.Process(pid)
+        values += [value for name, value in process.environ().items() if _HOSTS_VARIABLE.fullmatch(name)]
+        for text in _configurations(process, process.cmdline(), root=f"/proc/{pid}/root"):
+            sections = _STORE.findall(_COMMENT.sub("", text))
+            values += [value for section in sections for value in _HOSTS.findall(section)]
+    found = ((host, int(port)) for value in values for host, port in _ADDRESS.findall(value))
+    return [(host, port) for host, port in found if 0 < port < 65536]
 
 
 def _is_program(process: psutil.Process, argv: Sequence[str]) -> bool:
@@ -71,8 +96,14 @@ def _directories(process: psutil.Process, argv: Sequence[str]) -> Iterator[Path]
     if named := environ.get("PATRONI_POSTGRESQL_DATA_DIR"):
         yield (cwd / named).resolve()
         return
-    config = cwd / argv[-1]
-    files = sorted(config.glob("*.y*ml")) if config.is_dir() else [config] if config.is_file() else []
-    for text in [environ.get("PATRONI_CONFIGURATION", ""), *(f.read_text(errors="replace") for f in files)]:
+    for text in _configurations(process, argv):
         for spellings in _DATA_DIR.findall(text):
             yield (cwd / "".join(spellings)).resolve()
+
+
+def _configurations(process: psutil.Process, argv: Sequence[str], root: str = "") -> list[str]:
+    """Returns the YAML texts of a Patroni. `root` is where its file system begins, as in a container."""
+    config = Path(f"{root}{Path(process.cwd(), *argv[-1:])}")
+    files = sorted(config.glob("*.y*ml")) if config.is_dir() else [config]
+    texts = (file.read_text(errors="replace") for file in files if file.is_file())
+    return [process.environ().get("PATRONI_CONFIGURATION", ""), *texts]

@@ -134,6 +134,18 @@ def test_a_run_that_proves_nothing_closes_nothing(admin_client, kill, row, lost,
 
 
 @pytest.mark.slow
+def test_a_run_with_a_partition_that_leaked_closes_nothing_even_if_it_failed(
+    admin_client, kill, row, sound
+) -> None:
+    leak = "n1 still reached its coordinator"
+    cut = replace(sound.faults[0], id="f1", name="partition", untested=leak, untested_cause="leaked")
+    ran(kill, replace(sound, verdict=Verdict.VIOLATED, faults=(*sound.faults, cut)))
+    answer = admin_client.get(f"/api/v1/findings/{row.pk}").json()
+    assert (answer["state"], answer["verification"]["state"]) == ("open", "unverified")
+    assert leak in answer["verification"]["text"]
+
+
+@pytest.mark.slow
 def test_verify_fix_shows_its_progress_and_closes_it_everywhere(admin_client, kill, row, lost, sound) -> None:
     page, service, report = (
         row.get_absolute_url(),

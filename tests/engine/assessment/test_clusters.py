@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from engine.assessment import planning
+from engine._causes import Cause, Reason
+from engine.assessment import baseline, planning
 from engine.assessment._slowing import slowed
 from engine.assessment.plan_parts import Try
 from engine.assessment.reporting import report
@@ -57,6 +58,20 @@ def test_without_a_cut_or_a_failover_lost_writes_are_not_tested(cut, kill, reaso
     found = reported("queue", "leader-cut-off", cut, kill)
     assert state(found, "lost-writes") != "clear"
     assert any(reason in gap.reason for gap in found.not_tested)
+
+
+def test_a_cut_that_leaked_before_the_kill_closes_no_finding_of_a_baseline_and_hides_no_loss():
+    leak = Reason("queue-1 still reached queue-2", Cause.LEAKED)
+    before = reported("queue", "leader-cut-off", Taken(2, lost={"mailed": 10}), Taken(8, ORDER, until=5))
+    kill = Taken(35, ORDER, until=30)
+    assert baseline.compared(reported("queue", "leader-cut-off", Taken(2, ORDER), kill), before).fixed
+    after = baseline.compared(
+        reported("queue", "leader-cut-off", Taken(2, ORDER, untested=leak), kill), before
+    )
+    assert (after.verdict, after.fixed, len(after.still_open)) == ("unknown", (), 1)
+    assert any(leak in gap.reason for gap in after.not_tested)
+    lost = Taken(2, lost={"mailed": 10}, untested=leak)
+    assert reported("queue", "leader-cut-off", lost, Taken(8, ORDER, until=5)).findings
 
 
 def test_a_caller_that_exits_before_the_kill_has_crashed():

@@ -313,3 +313,17 @@ def test_a_node_that_does_not_start_after_the_power_failure_is_a_defect():
     (finding,) = assessed(at("power-failure", restored)).findings
     assert (finding.kind, finding.is_risk) == ("no-recovery", False)
     assert finding.text.startswith("n2 could not start again when all nodes of orders lost power")
+
+
+@pytest.mark.parametrize("has_recovered", [True, False])
+def test_a_partition_that_leaked_closes_no_finding_of_a_baseline(has_recovered):
+    def leaking(result: Result) -> Result:
+        cut = replace(result.faults[0], untested="n1 still reached its coordinator", untested_cause="leaked")
+        evidence = () if has_recovered else (Judgement("recovery", Verdict.VIOLATED, "Not recovered"),)
+        return replace(result, faults=(cut,), evidence=evidence)
+
+    before = assessed(at("leader-partition", losing))
+    assert [finding.key for finding in baseline.compared(assessed(), before).fixed] == [CUT]
+    after = baseline.compared(assessed(at("leader-partition", leaking)), before)
+    assert (after.fixed, [finding.key for finding in after.still_open]) == ((), [CUT])
+    assert any("The fault did not hold: n1 still reached" in gap.reason for gap in after.not_tested)

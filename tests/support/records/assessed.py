@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
 
+from engine._causes import Reason
 from engine.assessment import plan_parts as asks
 from engine.assessment.plan_parts import Journey, NotTested, Plan, Service, Step, Try
 from engine.assessment.questions import named
@@ -174,6 +175,7 @@ def result(planned: Step, taken: Sequence[Taken]) -> Result:
                 effect,
                 connections_hit=each.connections_hit,
                 hit_nothing=each.hit_nothing,
+                untested_cause=each.untested.cause.value if isinstance(each.untested, Reason) else "",
             )
         )
         at = end + (PATIENCE + 0.1 if each.stuck else PAUSE)

@@ -1,0 +1,73 @@
+"""The failover manager of a node, such as Patroni, and what it calls.
+
+It serves one node, so a partition treats it as a part of that node. pm2, systemd and supervisord also serve other
+workloads, and are never counted.
+"""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+import psutil
+
+from engine.host import callers, networks, postmasters, processes
+from engine.host._processes import host_snapshot
+from engine.host.managers import failover, patroni
+from engine.target import split_address
+from engine.target.capabilities import Captured
+
+
+@host_snapshot.once
+def managers_of(pids: Sequence[int]) -> list[int]:
+    """Returns the processes of the failover manager of the node that has these processes."""
+    if not pids:
+        return []
+    if found := patroni.processes_of(pids):
+        return found
+    parents = list(_named_as_managers([*pids, *processes.ancestors(pids[0])]))
+    helpers = _named_as_managers([child for parent in parents for child in processes.descendants(parent)])
+    return sorted({*parents, *helpers})
+
+
+def _named_as_managers(pids: Sequence[int]) -> Iterator[int]:
+    for pid in pids:
+        with suppress(psutil.Error):
+            if psutil.Process(pid).name() in failover.PARENTS:
+                yield pid
+
+
+def capture(pids: Sequence[int]) -> Captured:
+    """Returns what it takes to cut the node's manager off from its coordinator, and to verify that."""
+    if not (managers := managers_of(pids)):
+        return {"coordinators": []}
+    users = set()
+    for pid in managers:
+        with suppress(psutil.Error):
+            users.add(psutil.Process(pid).uids().effective)
+    return {
+        "coordinators": coordinators(pids),
+        "member_ports": _member_ports(pids),
+        "manager_users": sorted(users),
+    }
+
+
+def coordinators(pids: Sequence[int]) -> list[str]:
+    """Returns the addresses at which the node's manager keeps or checks the leader's lock."""
+    if not (managers := managers_of(pids)):
+        return []
+    called = {
+        *patroni.coordinators(pids),
+        *(address for pid in managers for address in callers.opened_by(pid)),
+    }
+    of_members = _member_ports(pids)
+    return sorted(address for address in called if split_address(address)[1] not in of_members)
+
+
+def _member_ports(pids: Sequence[int]) -> list[int]:
+    """Returns the ports of the node, of the other members of its cluster on this host, and of their managers.
+
+    Members on other hosts usually have the same ports. A manager's call to any other port is for its coordinator.
+    """
+    data = postmasters.data_of(pids[0])
+    others = filter(None, map(postmasters.main, postmasters.relatives(data))) if data else ()
+    members = [list(pids), *([pid] for pid in others)]
+    return networks.listening([pid for own in members for pid in (*own, *managers_of(own))], pids[0])
