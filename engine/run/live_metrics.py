@@ -274,6 +274,16 @@ class LiveMetrics:
             if node.name in wanted and not is_well(of_node(samples, i).good)
         ]
 
+    def failing(self, nodes: Iterable[str]) -> list[str]:
+        """Those of the target's `nodes` whose newest check has failed. `unwell` sees such a check only later."""
+        self.read()
+        wanted = set(nodes)
+        return [
+            node.name
+            for i, node in enumerate(self.target.nodes)
+            if node.name in wanted and not of_node(self._samples, i).good[-1:].all()
+        ]
+
     def unsteady(self, over: float) -> list[str]:
         """What was out of tolerance in the last `over` seconds, in words; empty when all was steady.
 

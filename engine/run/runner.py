@@ -684,6 +684,8 @@ class _Run:
             return False
         if self.metrics.unsteady(over) or self.metrics.unwell(hit & self.well_before, over):
             return False
+        if self.metrics.failing(hit & self.well_before):  # as when Patroni stops a former leader to rewind it
+            return False
         return self.before is None or self.before.is_matched(
             self.metrics.latest(over), since, self.nodes.unwanted
         )

@@ -106,3 +106,12 @@ def test_answered_checks_are_looked_at_before_a_long_timeout_is_over(
     assert metrics.settled_until() == FIRST + 700 * MS  # that check is still open
     watched.complete(50)
     assert metrics.settled_until() == watched.now - 1150 * MS
+
+
+def test_a_node_that_has_just_stopped_is_failing_before_it_is_unwell(watched: Watched) -> None:
+    watched.looks(*range(30))
+    watched.looks(30, 31, 32, nodes=(0,), status=Status.TIMEOUT)
+    watched.looks(30, 31, 32, nodes=(1,))
+    watched.complete(33)
+    watched.now = FIRST + 3300 * MS
+    assert (watched.metrics.unwell(["n1", "n2"], 1.0), watched.metrics.failing(["n1", "n2"])) == ([], ["n1"])
