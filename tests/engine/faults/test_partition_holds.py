@@ -261,7 +261,15 @@ def test_a_node_that_comes_back_in_a_new_network_has_escaped(state: Path, tmp_pa
     serve = "import socket, time; server = socket.create_server(('', 80)); print(flush=True); time.sleep(600)"
 
     def container() -> "subprocess.Popen[bytes]":
-        process = subprocess.Popen(["unshare", "--net", sys.executable, "-c", serve], stdout=subprocess.PIPE)
+        enter = [
+            "unshare",
+            "--net",
+            "sh",
+            "-c",
+            'ip addr add 10.77.0.1 dev lo && ip link set lo up && exec "$@"',
+            "sh",
+        ]
+        process = subprocess.Popen([*enter, sys.executable, "-c", serve], stdout=subprocess.PIPE)
         assert process.stdout
         process.stdout.readline()
         (tmp_path / "pid").write_text(str(process.pid))
