@@ -146,6 +146,10 @@ class Kind:
         tuple[str, ...]
     ] = ()  # entries of a data directory that may be links to further ones
     data_folder: ClassVar[str] = ""  # the folder that has all data, within the directory of its settings
+    # The setting and the value without which a server starts empty. The next two facts are for containers.
+    _persistence: ClassVar[tuple[str, str] | None] = None
+    _image_settings: ClassVar[tuple[str, ...]] = ()  # as `data_settings`, which count without these
+    _image_directories: ClassVar[tuple[str, ...]] = ()  # where the usual images keep their data by default
     launched: ClassVar[tuple[str, ...]] = ()  # arguments of a server that only its own launcher can start
     roles: ClassVar[str] = ""  # names a subclass of `engine.drivers.Roles`, which finds a promoted follower
     leader_remedy: ClassVar[str] = ""  # how to reveal a leader that is not found, as the start of a sentence

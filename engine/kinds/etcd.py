@@ -31,6 +31,7 @@ class Etcd(Kind):
     client_like = "grpc"
     templates = ("database-crashes",)
     durable = True
+    _image_directories = ("/bitnami/etcd/data",)
     settings = ("election-timeout", "heartbeat-interval")
     safeguards = (
         current_reads(

@@ -49,6 +49,8 @@ class Kafka(Kind):
     redelivery = 60.0  # session.timeout.ms is 45 s, and a rebalance follows
     has_heartbeats = True
     data_lock = ".lock"
+    _image_settings = ("(?:kafka_(?:cfg_)?)?log.dirs",)
+    _image_directories = ("/var/lib/kafka/data", "/bitnami/kafka/data")
     failover = session_timeout()
 
     templates = ("database-crashes",)

@@ -83,6 +83,8 @@ class Mongodb(Kind):
 
     data_lock = "mongod.lock"
     data_links = ("journal",)
+    _image_settings = ("dbpath",)
+    _image_directories = ("/data/db", "/bitnami/mongodb/data")
     failover = election()
 
     templates = ("database-crashes", "slow-database")

@@ -51,6 +51,8 @@ class Opensearch(Kind):
 
     templates = ("database-crashes", "slow-database")
     durable = True
+    _image_settings = (r"path\.data",)
+    _image_directories = ("/usr/share/opensearch/data", "/usr/share/elasticsearch/data")
     settings = (
         "cluster.fault_detection.leader_check.timeout",
         "cluster.fault_detection.follower_check.timeout",

@@ -109,6 +109,8 @@ class Postgres(Kind):
 
     templates = ("database-crashes", "replica-lag", "slow-database")
     durable = True
+    _image_settings = ("pgdata|pgroot|data_directory|(?-i:D)",)
+    _image_directories = ("/var/lib/postgresql/data", "/bitnami/postgresql/data", "/home/postgres/pgdata")
     settings = (
         "synchronous_commit",
         "fsync",

@@ -57,6 +57,8 @@ class Rabbitmq(Kind):
     templates = ("database-crashes",)
     workload = "queue"
     durable = True
+    _image_settings = ("rabbitmq_mnesia_(?:base|dir)",)
+    _image_directories = ("/var/lib/rabbitmq/mnesia", "/bitnami/rabbitmq/mnesia")
     settings = ("net_ticktime",)
     safeguards = (
         Safeguard(

@@ -52,6 +52,9 @@ class Redis(Kind):
 
     templates = ("cache-gone", "database-crashes", "replica-lag")
     in_memory = True
+    _persistence = ("appendonly", "yes")
+    _image_settings = ("dir",)
+    _image_directories = ("/data", "/bitnami/redis/data", "/bitnami/valkey/data")
     settings = (
         "appendonly",
         "appendfsync",

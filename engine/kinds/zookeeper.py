@@ -26,6 +26,8 @@ class Zookeeper(Kind):
     leader_remedy = "Set the connection's option `management_port` to the port of the AdminServer"
     has_heartbeats = True
     data_settings = ("dataDir", "dataLogDir")
+    _image_settings = ("(?:zoo_)?data_?dir", "(?:zoo_)?data_?log_?dir")
+    _image_directories = ("/data", "/datalog", "/bitnami/zookeeper/data")
     failover = sync_timeout()
 
     settings = ("tickTime", "syncLimit", "initLimit")

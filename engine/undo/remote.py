@@ -6,6 +6,7 @@ Each message is one JSON mapping and has one answer; `engine.drivers.RemoteDrive
     {"do": "refusal", "node": …}                     -> {"why": ""}
     {"do": "victim", "node": …}                      -> {"what": "pid 4711, etcd --name n1"}
     {"do": "footprint", "node": …}                   -> {"footprint": …}     as Driver.footprint
+    {"do": "next-start", "node": …}                  -> {"why": ""}          why it may come back without its data
     {"do": "runs", "node": …}                        -> {"why": ""}          as Driver.why_not_running
     {"do": "exits", "id": …, "node": …, "last": false} -> {"watch": …}   the exits since the last message with this id
     {"do": "resources", "node": …}                   -> {"counters": …}      its CPU time and memory, or null
@@ -42,7 +43,7 @@ from pathlib import Path
 from engine import state as files
 from engine import undo
 from engine.clock import now_ns
-from engine.drivers import Driver, Message, RemoteAnswer, _resources, control
+from engine.drivers import Driver, Message, RemoteAnswer, _next_start, _resources, control
 from engine.drivers._local import exit_watch
 from engine.errors import BadInput, EngineError, Refused, to_answer
 from engine.host import hierarchies
@@ -88,6 +89,11 @@ def _footprint(state: Path, message: Message) -> RemoteAnswer:
     node = _node(message)
     with host_snapshot.taken():
         return {"footprint": (control(node) or Driver()).footprint(node).to_dict()}
+
+
+def _why_empty(state: Path, message: Message) -> RemoteAnswer:
+    with host_snapshot.taken():
+        return {"why": _next_start.why_empty(_node(message))}
 
 
 def _runs(state: Path, message: Message) -> RemoteAnswer:
@@ -252,6 +258,7 @@ _DO: dict[str, Callable[[Path, Message], RemoteAnswer]] = {
     "refusal": _refusal,
     "victim": _victim,
     "footprint": _footprint,
+    "next-start": _why_empty,
     "runs": _runs,
     "exits": _exits,
     "resources": _counters,

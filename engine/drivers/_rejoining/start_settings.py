@@ -1,7 +1,8 @@
 """The options, variables and lines of configuration of a node's next start, each as `name` or `name=value`."""
 
+import glob
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,7 +17,13 @@ from engine.json_object import Json
 from engine.target import Node
 
 CONFIG_FILE = re.compile(r"(?i)(?:defaults|defaults-extra|config)[-_]file[= ](\S+)")
+UNREAD = "(unread)"  # stands for the lines of a file that can't be read
+MAX_INCLUDES = 8  # within each other
 _QUOTES = re.compile("[\"']")
+_FILE = re.compile(r"(?:-[\w.-]+=)?([^=]+\.(?:conf|cfg|cnf|ya?ml|properties))")
+_INCLUDE = re.compile(r"(?i)(?:--)?include[= ]\s*(\S+)")
+
+Reader = Callable[[str], str | None]  # returns the text of a file; None if it can't be read
 
 
 def matching(pattern: str, settings: Iterable[str]) -> list[str]:
@@ -56,6 +63,58 @@ def of_container(config: Json) -> list[str]:
     return _words(text for text in texts if not re.search(r"\b(if|case)\s|\|\|", text))
 
 
+def words_of_container(config: Json) -> list[str]:
+    """Unlike `of_container`, it includes every script."""
+    return _words(text for key in ("Env", "Entrypoint", "Cmd") for text in config.get(key) or ())
+
+
+def files_of(words: Sequence[str], programs: Sequence[str]) -> list[str]:
+    """Returns the configuration files of a command: the first argument of its server, and those with a usual suffix."""
+    files = []
+    for before, word in zip(["", *words], words, strict=False):
+        if (named := _FILE.fullmatch(word)) and before not in ("--include", "--cluster-config-file"):
+            files.append(named[1])
+        elif Path(before).name in programs and re.fullmatch(r"[\w./][^=]*", word):
+            files.append(word)
+    return files
+
+
+def with_files(words: Sequence[str], files: Iterable[str], read: Reader) -> list[str]:
+    """Returns the lines of the files and then the options, each with its value. Included files stand in their place."""
+    options = re.split(r" (?=-|\w+=)", " ".join(words))
+    return list(_included([*(f"include {file}" for file in files), *options], read, MAX_INCLUDES))
+
+
+def last_value(name: str, settings: Sequence[str]) -> str:
+    """Returns the value of the setting with this pattern: "" for none, and UNREAD if an unread file may set it."""
+    for setting in reversed(settings):
+        if setting == UNREAD:
+            return UNREAD
+        if values := re.findall(rf"(?i)(?:^-*|=--|[{{,]\s*)(?:{name})\s*[=:\s]\s*([^\s;}}]+)", setting):
+            return str(values[-1]).rstrip(",")
+    return ""
+
+
+def read_file(folder: str, file: str) -> str | None:
+    """Reads a file of this host, or all that match a pattern."""
+    path = Path(folder, file)
+    paths = sorted(map(Path, glob.glob(str(path)))) if "*" in file else [path]
+    with suppress(OSError):
+        if all(each.is_file() for each in paths):
+            return "\n".join(each.read_text(errors="replace") for each in paths)
+    return None
+
+
+def _included(settings: Iterable[str], read: Reader, depth: int) -> Iterator[str]:
+    for setting in settings:
+        if not (include := _INCLUDE.match(setting)):
+            yield setting
+        elif depth and (text := read(include[1])) is not None:
+            yield from _included(_parsed(text), read, depth - 1)
+        else:
+            yield UNREAD
+
+
 def number(node: Node, name: str, default: int | None = None) -> int | None:
     """The setting whose name has this pattern, if the node was started with it on this host.
 
@@ -83,9 +142,10 @@ def _with_files(words: Sequence[str], folder: str) -> list[str]:
 
 
 def _lines(file: Path) -> list[str]:
-    """Of an INI, YAML or environment file, without comments."""
-    text = ""
-    with suppress(OSError):
-        if file.is_file():
-            text = _QUOTES.sub("", file.read_text(errors="replace"))
-    return [re.sub(r"\s*[=:]\s*", "=", line.partition("#")[0].strip(), count=1) for line in text.splitlines()]
+    return _parsed(read_file("", str(file)) or "")
+
+
+def _parsed(text: str) -> list[str]:
+    """Returns the lines of an INI, YAML or environment file, without comments."""
+    lines = _QUOTES.sub("", text).splitlines()
+    return [re.sub(r"\s*[=:]\s*", "=", line.partition("#")[0].strip(), count=1) for line in lines]

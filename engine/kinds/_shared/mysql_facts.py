@@ -107,6 +107,8 @@ SAFEGUARDS = (
 
 def semi_synchronous(source: str, replica: str) -> Safeguard:
     """The arguments are the product's words for the two roles. After the timeout, a source stops waiting."""
+    _image_settings = ("datadir",)
+    _image_directories = ("/var/lib/mysql", "/bitnami/mysql/data", "/bitnami/mariadb/data")
     settings = (
         Setting(f"rpl_semi_sync_{source}_enabled", "ON"),
         Setting(f"rpl_semi_sync_{replica}_enabled", "ON"),
