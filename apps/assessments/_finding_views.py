@@ -9,7 +9,7 @@ from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
 from apps.assessments import _findings, pages, pages_charts, services
-from apps.assessments._page import traced
+from apps.assessments._page import data_loss, traced
 from apps.assessments.models import Finding, FindingEvent
 from apps.experiments import _risk, outgoing
 from apps.experiments.models import Experiment
@@ -17,6 +17,7 @@ from apps.runs.approvals import ApprovalNeeded
 from apps.runs.filters import number
 from apps.runs.models import Run
 from apps.targets.models import Target
+from engine.assessment._data_loss import NeedsConsent
 from engine.assessment._proof import situations
 from engine.errors import EngineError
 
@@ -99,6 +100,8 @@ def again(request: HttpRequest, pk: int) -> HttpResponse:
         _findings.verify(row, request.user, allow_data_loss=_risk.CONFIRMED in request.POST)
     except ApprovalNeeded as error:
         return redirect(error.approval)
+    except NeedsConsent as error:
+        return data_loss.question(request, error, row.get_absolute_url())
     except EngineError as error:
         messages.error(request, str(error))
     return redirect(row)

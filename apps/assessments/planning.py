@@ -1,7 +1,7 @@
 """The plan for a stored service: with the services that a person may use, and within the guard rails."""
 
 import json
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
@@ -17,7 +17,7 @@ from apps.targets._applications import objectives
 from apps.targets._seen import seen_calls
 from apps.targets.models import Target
 from apps.targets.services import complete, needed_by
-from engine.assessment import NotTested, Options, Plan, planning
+from engine.assessment import NotTested, Options, Plan, Step, _data_loss, planning
 from engine.assessment._cluster import planning as of_store
 from engine.errors import Refused
 from engine.experiment import Experiment
@@ -64,6 +64,19 @@ def planned(
     return Planned(plan, of_services(list(dict.fromkeys([plan.entry, *named]))), operator_of(by))
 
 
+def refuse_new_risks(target: Target, plan: Plan, open_steps: Sequence[Step]) -> None:
+    """Raises NeedsConsent if a step of a stored plan can destroy existing data by now."""
+    with visibility.everything():
+        rows = list(complete().filter(name__in={target.name, *(service.name for service in plan.services)}))
+        services = [row.to_engine() for row in rows]
+    guard = _data_loss.Guard(services, is_allowed=False, live=_are_here(rows))
+    guard.refuse_new_risks(plan, open_steps)
+
+
+def _are_here(rows: Iterable[Target]) -> bool:
+    return all(row.site in sites.here() or not row.local for row in rows)
+
+
 def operator_of(by: By) -> str:
     """A mere name, as that of a command's system user, is no user of the board."""
     return "" if isinstance(by, str) else by.get_username()
@@ -93,7 +106,7 @@ class _Scope:
             list(services.values()),
             options=replace(options, max_durations=limits, max_lost_writes=allowed or 0),
             allow=self._allow,
-            rehearse=rehearse and all(row.site in sites.here() or not row.local for row in rows),
+            rehearse=rehearse and _are_here(rows),
             calls=[call.to_engine() for call in calls if self._belongs(call)],
             offers_restarts=offers_restarts,
         )

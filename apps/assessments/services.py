@@ -9,7 +9,7 @@ from apps import sites
 from apps.accounts.visibility import everything
 from apps.assessments import _watching, consent, course, findings, planning, veiled
 from apps.assessments._kills import agreed_kills
-from apps.assessments._page import remaining_steps, time_left
+from apps.assessments._page import open_steps, remaining_steps, time_left
 from apps.assessments.course import tick
 from apps.assessments.findings import accept, reopen
 from apps.assessments.models import Assessment, Finding
@@ -230,13 +230,23 @@ def stop(assessment: Assessment, by: By, reason: str = "") -> None:
     assessment.refresh_from_db()
 
 
-def resume(assessment: Assessment, by: By, confirmation: str = "") -> None:
+def resume(assessment: Assessment, by: By, confirmation: str = "", *, allow_data_loss: bool = False) -> None:
     """Goes on with the steps that have no answer. One that waits checks at once whether the application works."""
+    if assessment.state == State.STOPPED and not (
+        allow_data_loss or assessment.options.get("allow_data_loss")
+    ):
+        consent.refuse_without_role(assessment)
+        with veiled.errors(assessment), everything():
+            planning.refuse_new_risks(
+                assessment.target, Plan.from_dict(assessment.plan), open_steps(assessment)
+            )
     _continue(assessment, by, confirmation, restart=False)
 
 
 @transaction.atomic
-def run_remaining(assessment: Assessment, by: By, confirmation: str = "") -> None:
+def run_remaining(
+    assessment: Assessment, by: By, confirmation: str = "", *, allow_data_loss: bool = False
+) -> None:
     """Continues with what a quick assessment or a selection of steps has left out. Raises Refused."""
     with veiled.errors(assessment), everything():
         stored = course.locked(assessment.pk)
@@ -246,7 +256,7 @@ def run_remaining(assessment: Assessment, by: By, confirmation: str = "") -> Non
             raise Refused(f"Assessment {stored.pk} has no remaining steps.", course.ANEW)
         course.extend(stored)
         stored.save()
-    resume(stored, by, confirmation)  # its guards now see the full plan
+    resume(stored, by, confirmation, allow_data_loss=allow_data_loss)  # its guards now see the full plan
     assessment.refresh_from_db()
 
 

@@ -14,12 +14,14 @@ from apps.assessments._finding_views import again as again
 from apps.assessments._finding_views import finding as finding
 from apps.assessments._finding_views import findings as findings
 from apps.assessments._finding_views import reopen as reopen
-from apps.assessments._page import traced
+from apps.assessments._page import data_loss, traced
 from apps.assessments.models import Assessment
+from apps.experiments._risk import CONFIRMED
 from apps.targets import calls
 from apps.targets._seen import call_views
 from apps.targets.models import Target
 from engine.assessment import formats
+from engine.assessment._data_loss import NeedsConsent
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, Options
 from engine.errors import EngineError, Refused
 
@@ -152,6 +154,8 @@ def _act(request: HttpRequest, pk: int, action: Callable[..., object]) -> HttpRe
     assessment = _assessment(pk)
     try:
         action(assessment, request.user)
+    except NeedsConsent as error:
+        return data_loss.question(request, error, assessment.get_absolute_url())
     except EngineError as error:
         messages.error(request, str(error))
     return redirect(assessment)
@@ -164,12 +168,13 @@ def stop(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_POST
 def resume(request: HttpRequest, pk: int) -> HttpResponse:
-    return _act(request, pk, services.resume)
+    return _act(request, pk, partial(services.resume, allow_data_loss=CONFIRMED in request.POST))
 
 
 @require_POST
 def run_remaining(request: HttpRequest, pk: int) -> HttpResponse:
-    return _act(request, pk, partial(services.run_remaining, confirmation=request.POST.get("confirm", "")))
+    typed, is_allowed = request.POST.get("confirm", ""), CONFIRMED in request.POST
+    return _act(request, pk, partial(services.run_remaining, confirmation=typed, allow_data_loss=is_allowed))
 
 
 @require_POST

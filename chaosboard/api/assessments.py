@@ -211,10 +211,11 @@ def stop(request: HttpRequest, pk: int) -> Any:
     "/assessments/{int:pk}/resume",
     response=STARTED,
     summary="Resume an assessment that was stopped, or waits for a restart",
-    openapi_extra=request_schema(CONFIRM, []),
+    openapi_extra=request_schema(CONFIRM | DATA_LOSS, []),
 )
 def resume(request: HttpRequest, pk: int) -> Any:
-    services.resume(row := _get(pk), request.user, confirmation(request))
+    allowed = allows_data_loss(request)
+    services.resume(row := _get(pk), request.user, confirmation(request), allow_data_loss=allowed)
     return started(row)
 
 
@@ -222,10 +223,11 @@ def resume(request: HttpRequest, pk: int) -> Any:
     "/assessments/{int:pk}/continue",
     response=STARTED,
     summary="Continue with the steps that `quick` or `only` has left out",
-    openapi_extra=request_schema(CONFIRM, []),
+    openapi_extra=request_schema(CONFIRM | DATA_LOSS, []),
 )
 def run_remaining(request: HttpRequest, pk: int) -> Any:
-    services.run_remaining(row := _get(pk), request.user, confirmation(request))
+    allowed = allows_data_loss(request)
+    services.run_remaining(row := _get(pk), request.user, confirmation(request), allow_data_loss=allowed)
     return started(row)
 
 

@@ -135,6 +135,7 @@ class Step(JsonObject):
     deletes_pods_of: Annotated[tuple[str, ...], "services whose pods a kill can only delete gracefully"] = ()
     writes_data: Annotated[bool, "whether a workload writes test data to its service"] = False
     may_lose_data: Annotated[bool, "whether it can destroy data that was there before"] = False
+    risks_data_of: Annotated[tuple[str, ...], "the services whose data that is"] = ()
 
     @property
     def is_repeat(self) -> bool:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from engine.assessment import _quick, _seen_calls, _stages, plan_choice, questions
+from engine.assessment import _data_loss, _quick, _seen_calls, _stages, plan_choice, questions
 from engine.assessment._call_question import steps as each_call
 from engine.assessment._cluster import planning as of_store
 from engine.assessment._commands import changes, estimates
@@ -97,20 +97,23 @@ def plan(
         calls = ()
     else:
         planner.add_application(has_entry_nodes=not is_alone)
-    steps = sorted(planner.steps, key=lambda step: _stages.stage_of(step, scope))
-    steps += [
+    steps = tuple(sorted(planner.steps, key=lambda step: _stages.stage_of(step, scope)))
+    steps += tuple(
         step for search in questions.searches() for step in search.steps(steps, scope.journeys, options)
-    ]
+    )
     unlisted = list(_seen_calls.unlisted(calls, scope))
     lacking = [] if store and not scope.journeys else _lacking(scope, has_calls=bool(unlisted))
-    gaps = [*unlisted, *lacking, *planner.not_tested]
+    gaps = (*unlisted, *lacking, *planner.not_tested)
     chosen, not_tested = plan_choice.chosen(steps, gaps, options.only, options.calls)
+    # After the choice, so that `only` may name a step that needs consent, and gets the reason.
+    chosen, not_tested = planner.guard.applied(chosen, not_tested)
+    steps, gaps = planner.guard.applied(steps, gaps)
     fallbacks: tuple[str, ...] = ()
     if options.known:
         fallbacks = changes.fallbacks(chosen, options.known, options.budget)
         chosen, not_tested = changes.chosen(chosen, not_tested, options.known, options.budget)
     if options.quick:
-        steps, gaps = list(chosen), list(not_tested)
+        steps, gaps = chosen, not_tested
         chosen, not_tested = _quick.chosen(chosen, not_tested)
     if options.verifies and (burst := situations.named(options.verifies.situation).burst):
         chosen = tuple(
@@ -145,7 +148,7 @@ def plan(
         *estimates.bounds(chosen),
         time_limit=_quick.TIME_LIMIT if options.quick else 0.0,
         unlisted=tuple(gap for gap in unlisted if gap in not_tested),
-        full=None if full == chosen else FullPlan(full, tuple(gaps), tuple(repairs(full))),
+        full=None if full == chosen else FullPlan(full, gaps, tuple(repairs(full))),
         restarts=options.restart,
         widest_first=True,
         fallbacks=fallbacks,
@@ -213,6 +216,7 @@ class _Planner:
         self.steps: list[Step] = []
         self.not_tested: list[NotTested] = []
         self._scope, self._options, self._allow, self._rehearse = scope, options, allow, rehearse
+        self.guard = _data_loss.Guard(scope.services, is_allowed=options.allow_data_loss, live=rehearse)
         self.failovers = _failovers(scope.services, live=rehearse)
         usual = {name: question for name, question in questions.in_order().items() if not question.of_cluster}
         self._of_calls = [name for name, question in usual.items() if not question.of_nodes]
@@ -515,7 +519,8 @@ class _Planner:
                 self._refuse_impossible(caller, document, self._scope.experiment(_without_faults(document)))
                 duration = START_AND_END + 3 + way.usual
                 step = Step(f"(restart {name})", name, name, {}, document, duration, document["name"])
-                self._restarts[name] = step.with_warning()
+                kept, gaps = self.guard.applied([step.with_warning()])
+                self._restarts[name] = kept[0] if kept else gaps[0]
             except EngineError as error:
                 self._restarts[name] = _why(name, name, "", error)
         return self._restarts[name]

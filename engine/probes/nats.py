@@ -12,13 +12,13 @@ from engine.parameters import param
 from engine.probes import GOOD, Probe, Reading, Session, View, nodes_param, unanswered
 from engine.probes._management import ManagedSession
 from engine.target import Node
-from engine.target._management import management
+from engine.target._management import NATS_DISTANCE, management
 from engine.target.connection import Connection
 from engine.wire import WANTS_PASSWORD, WANTS_TLS, WRONG_PASSWORD, Lost, WireError
 from engine.wire._errors import quoted_bodies
 from engine.wire.once import ask
 
-MONITOR = 8222 - 4222  # from the default port of clients to that of the monitoring server
+MONITOR = NATS_DISTANCE
 ABOUT = {"verbose": False, "lang": "chaosboard", "version": "1"}
 GREETING = b"INFO "
 LISTING_RATE = 1_000_000  # bytes per second of lists of streams: a server may have thousands of streams

@@ -15,7 +15,7 @@ def add_arguments(parser: Any) -> None:
     add(
         "--allow-data-loss",
         action="store_true",
-        help="also test the failures of a store that can destroy its existing data",
+        help="also test the failures that a store's existing data may not survive",
     )
     add("--locks", action="store_true", help="also test whether a lock in a store can have two holders")
     add(

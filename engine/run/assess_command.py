@@ -5,6 +5,7 @@ import shlex
 import signal
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import cache, partial
@@ -14,9 +15,21 @@ from typing import Any
 from engine import _terminal, extras, text, units
 from engine import state as files
 from engine._terminal import status as status_line
-from engine.assessment import Options, Plan, Step, Try, baseline, course, formats, planning, reporting
+from engine.assessment import (
+    Options,
+    Plan,
+    Step,
+    Try,
+    _data_loss,
+    baseline,
+    course,
+    formats,
+    planning,
+    reporting,
+)
 from engine.assessment._cluster import planning as of_store
 from engine.assessment._commands import changes, live_progress, sarif, verification
+from engine.assessment.course_record import Record
 from engine.assessment.plan_parts import CHECK, FINDINGS, Known
 from engine.assessment.plan_scope import Scope
 from engine.assessment.result import Finding, Report
@@ -241,9 +254,10 @@ def assess(arguments: Any) -> int:
                     _assess_url.confirm(plan, is_confirmed=arguments.yes)
                 files.write(file, document)
             journal.begin(plan)
+        is_checked = options.allow_data_loss or not arguments.resume
         is_done, live = False, live_progress.LiveProgress(plan, line, old)
         with suppress(KeyboardInterrupt):
-            is_done = _drive(plan, journal, described, state, wait, verbose, live)
+            is_done = _drive(plan, journal, described, state, wait, verbose, live, is_checked=is_checked)
         line.begin("Finishing")
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
@@ -293,8 +307,13 @@ def _drive(
     wait: float,
     verbose: bool,
     live: live_progress.LiveProgress,
+    *,
+    is_checked: bool = True,
 ) -> bool:
-    """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain."""
+    """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain.
+
+    Unless the plan `is_checked`, it raises Refused before the first fault if existing data is at risk by now.
+    """
     waiting_since, resumed_after = None, len(journal.tries)
     while True:
         action = course.next_action(plan, journal.tries, after_pause=len(journal.tries) == resumed_after)
@@ -303,6 +322,9 @@ def _drive(
         if halt := files.halted(state):
             print(text.capitalize(str(halt)))
             return False
+        if action.step.questions and not is_checked:  # no earlier, since a store may still be down
+            _refuse_new_risks(plan, journal.tries, described)
+            is_checked = True
         live.before_run(journal.tries, is_waiting=action.kind == course.WAIT)
         if action.kind != course.WAIT:
             waiting_since = None
@@ -328,6 +350,12 @@ def _drive(
     if action.text:
         print(action.text)
     return True
+
+
+def _refuse_new_risks(plan: Plan, tries: Sequence[Try], described: Described) -> None:
+    record = Record(plan, tries)
+    guard = _data_loss.Guard(described.found().services, is_allowed=False, live=True)
+    guard.refuse_new_risks(plan, filter(None, map(record.open_part, plan.steps)))
 
 
 def _run(

@@ -10,6 +10,7 @@ from apps.assessments._page.store_choices import store_choices
 __all__ = [
     "activity",
     "calls",
+    "data_loss",
     "estimate",
     "failures",
     "open_steps",

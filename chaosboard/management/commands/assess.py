@@ -78,7 +78,7 @@ def _assess(arguments: Namespace) -> int:
             _print_plan(services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
-        assessment = _resumed(target, by, arguments.confirm)
+        assessment = _resumed(target, by, arguments.confirm, allow_data_loss=options.allow_data_loss)
     else:
         with status_line.Status(live_progress.PLANNING):
             assessment = services.begin(
@@ -128,11 +128,11 @@ def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Fin
     return found, next(unclosed, None)
 
 
-def _resumed(target: Target, by: str, confirmation: str) -> Assessment:
+def _resumed(target: Target, by: str, confirmation: str, *, allow_data_loss: bool = False) -> Assessment:
     if (assessment := services.latest(target)) is None:
         raise Refused(f"{target.name} has no assessment.", "Leave out --resume.")
     if assessment.state in (State.STOPPED, State.WAITING):
-        services.resume(assessment, by, confirmation)
+        services.resume(assessment, by, confirmation, allow_data_loss=allow_data_loss)
     elif assessment.state == State.DONE:
         print(assess_command.FINISHED, file=sys.stderr)
     return assessment

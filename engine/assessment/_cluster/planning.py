@@ -7,20 +7,19 @@ from typing import NamedTuple
 from engine import kinds
 from engine.assessment._cluster import question as cluster_questions
 from engine.assessment._cluster.question import ClusterQuestion, Store
+from engine.assessment._data_loss import is_store as is_store
 from engine.assessment.plan_parts import CHECK, PART, NotTested, Options, Step, StoreSetup, store_key
 from engine.assessment.plan_scope import CHECK_TIMEOUT, MAX_NAME, probe_of
 from engine.assessment.questions import Scenario
-from engine.clients import REGISTRY as CLIENTS
 from engine.clients._usage import Usage, usage_of
 from engine.errors import BadInput, EngineError, Problem, Refused
-from engine.experiment.compatibility import lacks_requests, why_not_compatible
+from engine.experiment.compatibility import why_not_compatible
 from engine.experiment.templates.promises import has_leader
 from engine.inspection._dependencies import failover
 from engine.json_object import Json
 from engine.target import Target
 from engine.text import uncapitalize
 
-SIMULATED = "memory"
 BASELINE = 2.0  # seconds
 CALM = 6.0  # seconds of the run without a fault
 START_AND_END = 9.0  # seconds of a run beside its baseline and its fault, with the usual recovery
@@ -29,9 +28,6 @@ MAX_WRITES = 5000  # of one run, since each read returns all of them
 READS = "3%"
 # Stale reads need a read right after a write of the same key, at another node.
 FRESHNESS: Json = {"keys": 2, "clients": 6, "rate": "600/s"}
-ALLOW_DATA_LOSS = (
-    "Use a cluster whose data you can restore. Then select “Allow data loss”, or add --allow-data-loss."
-)
 NO_CONSENT = Refused("This test writes test data, which needs consent.", "Allow it, and assess again.")
 
 FirstPossible = Callable[[Target, Sequence[Scenario]], Scenario]
@@ -42,12 +38,6 @@ class StorePlan(NamedTuple):
     steps: list[Step]
     refusals: dict[str, EngineError]  # by question
     check: Step | None  # tells whether the store takes writes
-
-
-def is_store(service: Target) -> bool:
-    """Sentinels and simulated nodes hold no data, and an HTTP service must describe its requests."""
-    has_data = not service.connection.sentinel and service.kind != SIMULATED
-    return has_data and service.kind in CLIENTS and not lacks_requests(service)
 
 
 def plan(service: Target, options: Options, first_possible: FirstPossible, *, live: bool) -> StorePlan | None:
@@ -108,11 +98,7 @@ def _store(service: Target, usage: Usage, *, live: bool) -> Store:
 
 
 def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario, options: Options) -> Step:
-    """Raises Refused if it can destroy data without consent."""
     service, limit = store.service.name, options.max_durations.get(store.service.name)
-    danger = question.why_dangerous(store)
-    if danger and not options.allow_data_loss:
-        raise Refused(f"This test can destroy existing data. {danger}", ALLOW_DATA_LOSS)
     title = question.title(len(store.service.nodes), has_leader=store.has_leader)
     longest = sum(way.longest for way in scenario)
     document = _document(store, f"{service}: {uncapitalize(title)}", longest) | {
@@ -135,7 +121,6 @@ def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario
         longest=round(duration + longest, 1),
         max_duration=limit,
         writes_data=True,
-        may_lose_data=bool(danger),
     ).with_warning()
 
 

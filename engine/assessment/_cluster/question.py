@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar, NamedTuple
 
 from engine.assessment import questions
+from engine.assessment._data_loss import why_at_risk
 from engine.assessment.plan_parts import Options
 from engine.assessment.questions import FAILOVER, Asking, Question, Scenario
 from engine.clients._usage import Usage, Volatile
@@ -62,8 +63,7 @@ class ClusterQuestion(Question):
     of_cluster: ClassVar[bool] = True
     label: ClassVar[str] = ""  # of its row, with {leader} and {follower}
     setup: ClassVar[float] = 0.0  # seconds for each node, before the baseline and after the recovery
-    # The data that it can destroy: that which a store with one of these has only in memory.
-    endangers: ClassVar[tuple[Volatile, ...]] = ()
+    endangers: ClassVar[tuple[Volatile, ...]] = ()  # unused; questions of an earlier release set it
 
     def faults(self, store: Store) -> Sequence[Scenario]:
         """As `scenarios`. An empty scenario asks the question without a fault."""
@@ -82,8 +82,10 @@ class ClusterQuestion(Question):
         return self.label.format(leader=leader, follower=follower)
 
     def why_dangerous(self, store: Store) -> str:
-        """Returns a sentence if the question can destroy data that was there before, and "" otherwise."""
-        return store.usage.why_volatile if store.usage.volatile in self.endangers else ""
+        """Returns a sentence if the question can destroy existing data. Only programs of an earlier release ask."""
+        name = next((name for name, each in every().items() if each == self), "")
+        ways = (way for scenario in self.faults(store)[:1] for way in scenario)
+        return next(filter(None, (why_at_risk(store.service, name, w.entry(), live=True) for w in ways)), "")
 
 
 def every() -> dict[str, ClusterQuestion]:

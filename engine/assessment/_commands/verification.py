@@ -3,9 +3,18 @@
 from dataclasses import replace
 
 from engine import text
-from engine.assessment import _key_suffixes, baseline, questions, rules
+from engine.assessment import _data_loss, _key_suffixes, baseline, questions, rules
 from engine.assessment._proof import clean_runs, situations
-from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, TIPPING_POINT, Options, Plan, Verified
+from engine.assessment.plan_parts import (
+    DEFECTS,
+    FINDINGS,
+    PART,
+    TIPPING_POINT,
+    NotTested,
+    Options,
+    Plan,
+    Verified,
+)
 from engine.assessment.result import Finding, Report
 from engine.errors import BadInput, Problem, Refused, suggest
 from engine.judge._call_table import traced_calls
@@ -43,10 +52,16 @@ def options_for(finding: Finding, chosen: Options = Options()) -> Options:  # no
 
 
 def refuse_left_out(finding: Finding, plan: Plan) -> None:
-    """Raises Refused if the plan has left out the finding's question about a store."""
+    """Raises Refused if the plan has left out the finding's question about a store, or one that needs consent."""
+    if gap := next((gap for gap in plan.not_tested if _needs_consent(gap, finding)), None):
+        raise _data_loss.NeedsConsent("Can't verify the fix.", gap)
     for gap in () if plan.steps else plan.not_tested:
         if gap.question == finding.question and questions.named(gap.question).of_cluster:
             raise Refused(f"Can't verify the fix. {gap.reason}", gap.remedy)
+
+
+def _needs_consent(gap: NotTested, finding: Finding) -> bool:
+    return gap.action == _data_loss.ALLOW and gap.question == finding.question
 
 
 def _selection(finding: Finding) -> Options:

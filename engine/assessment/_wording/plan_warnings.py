@@ -28,15 +28,14 @@ class _Action(NamedTuple):
 
 def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     reaching = [_Action("pauses or stops", step.dependency) for step in steps if step.reach]
+    at_risk = [name for s in steps if s.may_lose_data for name in s.risks_data_of or [s.service]]
     found = [
         _warning(_on_nodes(steps), MEMORY_LOST),
         *(_warning(actions, consequence) for consequence, actions in _on_data(steps).items()),
         _warning(
             (_Action("writes test data to", s.service, NO_LABEL) for s in steps if s.writes_data), TEST_DATA
         ),
-        _warning(
-            (_Action(DESTROYS, s.service, "may destroy data") for s in steps if s.may_lose_data), DATA_LOSS
-        ),
+        _warning((_Action(DESTROYS, name, "may destroy data") for name in at_risk), DATA_LOSS),
         _warning(reaching, "This affects every caller."),
     ]
     # The last step of a dependency has its highest load.

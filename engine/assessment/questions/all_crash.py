@@ -1,7 +1,5 @@
-from engine import kinds
 from engine.assessment._cluster.question import ClusterQuestion, Store
 from engine.assessment.questions import Asking, Scenario, Trait
-from engine.clients._usage import Volatile
 
 DOWN = 1.0  # seconds
 
@@ -16,16 +14,9 @@ class AllCrash(ClusterQuestion):
     circumstance = "when all nodes of {dependency} crashed"
     order = 280
     traits = Trait.ENDS_NODE | Trait.KILLS
-    endangers = (Volatile.LEADER, Volatile.ANY_NODE)
 
     def title(self, nodes: int, *, has_leader: bool) -> str:
         return "The server crashes" if nodes == 1 else "All nodes crash"
 
     def faults(self, store: Store) -> list[Scenario]:
         return [[Asking("kill", {"nodes": "all"}, DOWN, DOWN)]]
-
-    def why_dangerous(self, store: Store) -> str:
-        facts = kinds.of(store.service.kind)
-        if store.is_single and (facts.durable or facts.in_memory):
-            return super().why_dangerous(store)
-        return "It kills the only server." if store.is_single else "It kills most or all nodes at once."

@@ -2,7 +2,6 @@ from dataclasses import replace
 
 from engine.assessment._cluster.question import ClusterQuestion, Store, ways_to_kill
 from engine.assessment.questions import Scenario, Trait
-from engine.clients._usage import Volatile
 
 USUAL = 3.0  # seconds
 
@@ -17,7 +16,6 @@ class FollowerCrash(ClusterQuestion):
     order = 210
     label = "A follower crashes"
     traits = Trait.ENDS_NODE | Trait.KILLS | Trait.NEEDS_FAILOVER
-    endangers = (Volatile.ANY_NODE,)
 
     def faults(self, store: Store) -> list[Scenario]:
         if not store.has_leader:

@@ -1,6 +1,5 @@
 from engine.assessment._cluster.question import ClusterQuestion, Store, ways_to_kill
 from engine.assessment.questions import Scenario, Trait
-from engine.clients._usage import Volatile
 
 
 class LeaderCrash(ClusterQuestion):
@@ -15,7 +14,6 @@ class LeaderCrash(ClusterQuestion):
     order = 220
     label = "{leader} crashes"
     traits = Trait.ENDS_NODE | Trait.KILLS | Trait.HITS_LEADER | Trait.NEEDS_FAILOVER
-    endangers = (Volatile.LEADER, Volatile.ANY_NODE)
 
     def faults(self, store: Store) -> list[Scenario]:
         if store.is_single:

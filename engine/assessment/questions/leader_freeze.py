@@ -5,7 +5,8 @@ from engine.assessment.questions import Scenario, Trait
 class LeaderFreeze(ClusterQuestion):
     """The leader of a cluster is paused until another node takes the writes, and then wakes up.
 
-    The former leader should acknowledge no write that is lost later.
+    The former leader should acknowledge no write that is lost later. If the leader may have data that no replica has,
+    such as unlogged tables, this question needs `--allow-data-loss`.
     """
 
     circumstance = "when {leader} of {dependency} froze"

@@ -8,6 +8,7 @@ class LeaderKilled(Question):
     """The leader gets SIGKILL.
 
     The fault lasts until another node is the leader and the journeys succeed again, or 30 s at most.
+    Unless the data is known to survive, this question needs `--allow-data-loss`.
     """
 
     circumstance = "when the leader of {dependency} was killed"

@@ -1,6 +1,5 @@
 from engine.assessment._cluster.question import ClusterQuestion, Store
 from engine.assessment.questions import Asking, Scenario, Trait
-from engine.clients._usage import Volatile
 
 DOWN = 0.5  # seconds
 
@@ -16,7 +15,6 @@ class LeaderRestart(ClusterQuestion):
     order = 250
     label = "{leader} restarts at once"
     traits = Trait.ENDS_NODE | Trait.KILLS | Trait.HITS_LEADER
-    endangers = (Volatile.LEADER, Volatile.ANY_NODE)
 
     def faults(self, store: Store) -> list[Scenario]:
         return [] if store.is_single else [[Asking("kill", {"nodes": store.leader}, DOWN, DOWN)]]

@@ -24,6 +24,3 @@ class MajorityDown(ClusterQuestion):
         has_three = store.has_leader and len(store.service.nodes) == MIN_NODES
         nodes = ["leader", "one-follower"] if has_three else ["majority"]
         return [[Asking("kill", each, DOWN, DOWN)] for each in ways_to_kill(*nodes)]
-
-    def why_dangerous(self, store: Store) -> str:
-        return "It kills most or all nodes at once."

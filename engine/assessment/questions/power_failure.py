@@ -21,6 +21,3 @@ class PowerFailure(ClusterQuestion):
 
     def faults(self, store: Store) -> list[Scenario]:
         return [[Asking("power-failure", {"nodes": "all"}, DOWN, DOWN)]]
-
-    def why_dangerous(self, store: Store) -> str:
-        return "It discards all that is not synced to disk."

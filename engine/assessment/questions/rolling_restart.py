@@ -1,6 +1,5 @@
 from engine.assessment._cluster.question import ClusterQuestion, Store
 from engine.assessment.questions import Asking, Scenario, Trait
-from engine.clients._usage import Volatile
 from engine.experiment.until import Until
 
 USUAL, LONGEST = 4, 90  # seconds for each node
@@ -10,13 +9,12 @@ GRACE = "30s"
 class RollingRestart(ClusterQuestion):
     """All nodes of a store restart gracefully, one after another. Each waits until the node before it is healthy.
 
-    Writes should pause only briefly. If the store has data only in memory, this question needs `--allow-data-loss`.
+    Writes should pause only briefly. Unless the data is known to survive, this question needs `--allow-data-loss`.
     """
 
     circumstance = "when the nodes of {dependency} restarted"
     order = 260
     traits = Trait.ENDS_NODE | Trait.ROLLS
-    endangers = (Volatile.LEADER, Volatile.ANY_NODE)
 
     def title(self, nodes: int, *, has_leader: bool) -> str:
         return "The server restarts" if nodes == 1 else "The nodes restart in turn"

@@ -5,7 +5,7 @@ A client names its `Reader` in `_usage_reader`.
 
 import pkgutil
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from engine import extras, kinds
 from engine.calls import DataSpec
@@ -13,14 +13,24 @@ from engine.clients import REGISTRY
 from engine.clients._usage.asking import ask_nodes
 from engine.clients._usage.reader import Reader, Usage, Volatile
 from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.host._processes import host_snapshot
 from engine.parameters import build
 from engine.target import Target
 from engine.target._http import DataRequests
 from engine.target.clients import refuse_forbidden
 
-__all__ = ["Usage", "Volatile", "containers", "usage_of"]
+__all__ = ["NOT_ASKED", "Usage", "Volatile", "Volatility", "containers", "usage_of", "volatility_of"]
 
 URL_REMEDY = "Correct it in the URL, or in the options of the service's connection."
+NOT_ASKED = "Its nodes are not running yet, or belong to another chaosboard host."
+
+
+class Volatility(NamedTuple):
+    """What the running servers of a store tell about the data that was there before."""
+
+    volatile: Volatile
+    why: str
+    without_files: Volatile  # whose end destroys data if that node comes back empty
 
 
 def usage_of(service: Target, like: str = "", *, live: bool = True) -> Usage:
@@ -34,11 +44,29 @@ def usage_of(service: Target, like: str = "", *, live: bool = True) -> Usage:
         raise BadInput([Problem("like", why)])
     if (missing := extras._missing(service.kind)) and not missing.is_installable:
         raise missing
-    usage = reader.usage(_answers(reader) if live else {})
+    reader, answers = _asked(service, like) if live else (reader, {})
+    volatile, why = reader.volatile(answers)
+    usage = replace(reader.usage(answers), volatile=volatile, why_volatile=why)
     if reader.like and not reader.has_copied:
         usage = replace(usage, words=f"{usage.words} (the {reader.noun} {reader.like} was not read)")
     _refuse_unusable(service, usage)
     return usage
+
+
+def volatility_of(service: Target, *, live: bool = True) -> Volatility:
+    """Data that could not be checked counts as volatile. A mistake in the options of a workload does not matter here."""
+    reader, answers = _reader_of(service, ""), dict[str, Any]()
+    if type(reader) is Reader and not kinds.of(service.kind).durable:
+        why = f"Can't check whether {service.name} keeps its data on disk: chaosboard does not know its software."
+        return Volatility(Volatile.ANY_NODE, why, Volatile.ANY_NODE)
+    if not live:
+        reader.obstacle = NOT_ASKED
+    elif type(reader).volatile is not Reader.volatile:
+        try:
+            reader, answers = _asked(service, "")
+        except EngineError as error:
+            reader.obstacle = error.message
+    return Volatility(*reader.volatile(answers), reader.without_files(answers))
 
 
 def containers(service: Target) -> tuple[str, list[str]]:
@@ -68,9 +96,18 @@ def _reader_of(service: Target, like: str) -> Reader[Any]:
     return reader(service, like)
 
 
+@host_snapshot.once
+def _asked(service: Target, like: str) -> tuple[Reader[Any], dict[str, Any]]:
+    reader = _reader_of(service, like)
+    return reader, _answers(reader)
+
+
 def _answers(reader: Reader[Any]) -> dict[str, Any]:
     service = reader.service
-    if type(reader).read is Reader.read or extras._missing(service.kind):
+    if type(reader).read is Reader.read:
+        return {}
+    if missing := extras._missing(service.kind):
+        reader.obstacle = missing.message
         return {}
     refuse_forbidden(service.nodes)
     extras._preload(REGISTRY.get(service.kind).libraries)

@@ -10,7 +10,7 @@ from engine.target import Node
 from engine.wire import diagnosis, field_of
 
 T = TypeVar("T")
-TIMEOUT = 2.5  # seconds
+TIMEOUT = 4.0  # seconds; a later answer is no evidence, so a busy host must not miss it
 CLOSE_TIMEOUT = 0.3  # seconds
 
 

@@ -1,3 +1,4 @@
+import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -15,10 +16,14 @@ IN_MEMORY = (
     f" WHERE table_schema NOT IN {tuple(sorted(SYSTEM_DATABASES))} AND engine = 'MEMORY' LIMIT 1"
 )
 
+# A server lists only the tables on which the user has a privilege.
+READS_ALL = re.compile(r"GRANT (ALL PRIVILEGES|SELECT)\b[^`']* ON \*\.\* ")
+
 
 class Facts(NamedTuple):
     isolation: str
     in_memory: str  # the name of one such table, or ""
+    sees_all: bool  # the user sees the tables of all databases
 
 
 class MariadbReader(Reader[Facts]):
@@ -37,9 +42,20 @@ class MariadbReader(Reader[Facts]):
                 await _use_default_database(server)
             (_, isolation), *_ = await server.ask(ISOLATION)
             tables = await server.ask(IN_MEMORY)
+            grants = [grant for (grant,) in await server.ask("SHOW GRANTS")]
         finally:
             server.close()
-        return Facts(isolation.lower(), tables[0][0] if tables else "")
+        sees_all = any(map(READS_ALL.match, grants)) and not any(g.startswith("REVOKE") for g in grants)
+        return Facts(isolation.lower(), tables[0][0] if tables else "", sees_all)
+
+    def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
+        if table := next((facts.in_memory for facts in answers.values() if facts.in_memory), ""):
+            why = f"The table {table} uses the MEMORY engine, so a restart empties it."
+        elif not all(facts.sees_all for facts in answers.values()):
+            why = f"Can't check whether {self.service.name} has MEMORY tables. Its user lacks `SELECT` on `*.*`."
+        else:
+            why = self.unread(answers, "has MEMORY tables")
+        return Volatile.ANY_NODE if why else Volatile.NONE, why
 
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts, read_from = first(answers), self.read_from()
@@ -48,7 +64,4 @@ class MariadbReader(Reader[Facts]):
             f"{'the server' if facts else 'InnoDB'}'s default isolation level, {level.replace('-', ' ')}"
         )
         words = words_of([FROM_REPLICAS] if read_from == "replicas" else [], default)
-        if facts and facts.in_memory:
-            why = f"The table {facts.in_memory} uses the MEMORY engine, so a restart empties it."
-            return Usage({"isolation": level}, read_from, words, Volatile.ANY_NODE, why)
         return Usage({"isolation": level}, read_from, words)

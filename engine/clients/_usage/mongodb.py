@@ -6,29 +6,41 @@ from engine.clients import Failed
 from engine.clients._usage.reader import Reader, Usage, Volatile, first, words_of
 from engine.clients.mongodb import FROM_URL
 from engine.json_object import Json
-from engine.target import Node
+from engine.target import Node, Target
 from engine.wire.mongodb import Mongodb, ServerError
 
 
 class Facts(NamedTuple):
     w: str  # the server's default; "" if the user may not read it
-    in_memory: bool
+    in_memory: bool | None  # None if the user may not read it
 
 
 class MongodbReader(Reader[Facts]):
+    def __init__(self, service: Target, like: str) -> None:
+        super().__init__(service, like)
+        self._arbiters: set[str] = set()  # they hold no data
+
     async def read(self, node: Node) -> Facts:
         with Mongodb(node.host, node.port, node.connection) as server:
             role = (await server.hello()).role
             if role == "arbiter":
+                self._arbiters.add(node.name)
                 raise Failed("an arbiter knows no users")
-            w, in_memory = "1" if role == "standalone" else "", False
+            w = "1" if role == "standalone" else ""
             with suppress(ServerError):  # each command needs its own privilege
                 defaults = await server.ask({"getDefaultRWConcern": 1})
                 w = str(defaults.get("defaultWriteConcern", {}).get("w", 1))
-            with suppress(ServerError):
-                status = await server.ask({"serverStatus": 1, "metrics": 0, "wiredTiger": 0})
-                in_memory = status.get("storageEngine", {}).get("persistent") is False
-        return Facts(w, in_memory)
+            return Facts(w, await _is_in_memory(server))
+
+    def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
+        name, engines = self.service.name, {facts.in_memory for facts in answers.values()}
+        if True in engines:
+            why = f"{name} uses the in-memory storage engine, so a node that stops loses its data."
+        elif None in engines:
+            why = f"Can't check whether {name} keeps its data on disk. Its user may not run `serverStatus`."
+        else:
+            why = self.unread({*answers, *self._arbiters}, "keeps its data on disk")
+        return Volatile.ANY_NODE if why else Volatile.NONE, why
 
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts = first(answers)
@@ -39,9 +51,15 @@ class MongodbReader(Reader[Facts]):
             [f"`{key}: {value}`" for key, value in given.items()], "" if "w" in given else default
         )
         read_from = "leader" if given.get("readPreference", "primary") == "primary" else "replicas"
-        if facts and facts.in_memory:
-            why = (
-                f"{self.service.name} uses the in-memory storage engine, so a node that stops loses its data."
-            )
-            return Usage(options, read_from, words, Volatile.ANY_NODE, why)
         return Usage(options, read_from, words)
+
+
+async def _is_in_memory(server: Mongodb) -> bool | None:
+    with suppress(ServerError):
+        status = await server.ask({"serverStatus": 1, "metrics": 0, "wiredTiger": 0})
+        return status.get("storageEngine", {}).get("persistent") is False
+    with suppress(ServerError):  # every user may ask which engines the program has
+        engines = set((await server.ask({"buildInfo": 1})).get("storageEngines", ()))
+        if engines and engines <= {"wiredTiger", "devnull"}:
+            return False
+    return None

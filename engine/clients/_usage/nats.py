@@ -1,3 +1,4 @@
+import asyncio
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
@@ -9,18 +10,21 @@ from engine.clients._usage.reader import USUAL_REPLICAS, Reader, Usage, Volatile
 from engine.errors import Refused
 from engine.json_object import Json
 from engine.target import Node
+from engine.target._management import NATS_DISTANCE, management
 from engine.target.client_options import nats_options
 from engine.text import count
-from engine.wire import WANTS_LOGIN, WRONG_PASSWORD, reason
+from engine.wire import WANTS_LOGIN, WRONG_PASSWORD, WireError, reason
 
 OWN = "KV_chaosboard_"  # begins the name of a workload's stream
 NOT_ENABLED = (10039, 10076)  # JetStream's codes: for the account, and for the server
 LIST_TIMEOUT = TIMEOUT - 1.0  # seconds; the list waits for the leader of each stream
+MONITOR_TIMEOUT = 0.8  # seconds
 
 
 class Facts(NamedTuple):
     servers: int
     streams: dict[str, Json] | None  # the configuration of each one in the account; None if it was not read
+    hides_streams: bool = False  # another account may have streams in memory
 
 
 class NatsReader(Reader[Facts]):
@@ -34,7 +38,8 @@ class NatsReader(Reader[Facts]):
             streams = await self._streams(connection, bool(greeting.get("jetstream")))
         finally:
             await connection.close()
-        return Facts(peers if greeting.get("cluster") else 1, streams)
+        hides_streams = bool(greeting.get("auth_required")) and await _may_hide_streams(node)
+        return Facts(peers if greeting.get("cluster") else 1, streams, hides_streams)
 
     async def _streams(self, connection: Any, has_jetstream: bool) -> dict[str, Json] | None:
         from nats.errors import NoRespondersError
@@ -74,7 +79,9 @@ class NatsReader(Reader[Facts]):
         config: Json = {"num_replicas": min(USUAL_REPLICAS, facts.servers) or 1, "storage": "file"}
         if copies and not (config := (facts.streams or {}).get(self.like, {})):
             raise self.unknown_like(facts)
+        is_async = config.get("persist_mode") == "async"
         settings = f"{count(config['num_replicas'], 'replica')} and {config['storage']} storage"
+        settings += " with `persist_mode: async`" if is_async else ""
         words = self.as_like_has(settings) if copies else f"{settings}, chaosboard's default for a stream"
         # The clients of a key-value bucket read from any replica if its stream allows that.
         is_direct = self.like.startswith("KV_") and config.get("allow_direct") and config["num_replicas"] > 1
@@ -84,15 +91,35 @@ class NatsReader(Reader[Facts]):
         elif read_from == "replicas":
             words = f"direct reads, {words}"
         options = {"replicas_of": config["num_replicas"], "storage": config["storage"]}
-        return Usage(options, read_from, words, *self._volatile(facts))
+        options |= {"persist_mode": "async"} if is_async else {}
+        return Usage(options, read_from, words)
 
-    def _volatile(self, facts: Facts) -> tuple[Volatile, str]:
-        if facts.streams is None:
-            return Volatile.ANY_NODE, f"{self.service.name} may have streams in memory: they were not listed."
+    def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
+        """Each node lists the streams of the whole cluster, but only those of the user's account."""
+        facts, unknown = first(answers), f"Can't check whether {self.service.name} has streams in memory."
+        if facts is None or facts.streams is None:
+            return Volatile.ANY_NODE, f"{unknown} {self.obstacle or 'Its streams were not listed.'}"
         for name, config in sorted(facts.streams.items()):
             if config["storage"] == "memory" and not name.startswith(OWN):
                 return Volatile.ANY_NODE, f"The stream {name} is stored only in memory."
+        if any(answer.hides_streams for answer in answers.values()):
+            return (
+                Volatile.ANY_NODE,
+                f"{unknown} Its monitoring port does not rule them out for other accounts.",
+            )
         return Volatile.NONE, ""
+
+
+async def _may_hide_streams(node: Node) -> bool:
+    monitor = management(node, None, NATS_DISTANCE)
+    try:
+        async with asyncio.timeout(MONITOR_TIMEOUT):
+            jetstream = orjson.loads((await monitor.get("/jsz")).body)
+        return bool(jetstream["accounts"] > 1 and jetstream["memory"])
+    except (WireError, TimeoutError, ValueError, KeyError):
+        return True
+    finally:
+        await monitor.pool.close()
 
 
 async def _connect(node: Node) -> Any:

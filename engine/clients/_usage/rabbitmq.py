@@ -72,7 +72,7 @@ class RabbitmqReader(Reader[Facts]):
     def usage(self, answers: Mapping[str, Facts]) -> Usage:
         facts = first(answers) or Facts(None)
         options, words = self._copied(facts) if self.like and facts.queues is not None else self._usual(facts)
-        return Usage(options, "leader", f"confirmed, persistent messages and {words}", *self._volatile(facts))
+        return Usage(options, "leader", f"confirmed, persistent messages and {words}")
 
     def _copied(self, facts: Facts) -> tuple[Json, str]:
         if not (queue := self._in_vhost(facts).get(self.like)):
@@ -100,10 +100,15 @@ class RabbitmqReader(Reader[Facts]):
             chosen, source = "classic", "RabbitMQ's default type"
         return {"queue_type": chosen}, f"a durable {chosen} queue, {source}"
 
-    def _volatile(self, facts: Facts) -> tuple[Volatile, str]:
+    def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
+        """Each node lists the queues of the whole cluster."""
+        facts = first(answers) or Facts(None)
         if facts.queues is None:
-            why = f"{self.service.name} may have transient messages: its management API was not read."
-            return Volatile.ANY_NODE, why
+            cause = self.obstacle or "Its management API was not read."
+            return (
+                Volatile.ANY_NODE,
+                f"Can't check whether {self.service.name} has transient messages. {cause}",
+            )
         why = next(filter(None, map(_why_volatile, facts.queues)), "")
         return Volatile.ANY_NODE if why else Volatile.NONE, why
 

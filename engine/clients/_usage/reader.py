@@ -23,6 +23,7 @@ class Volatile(Enum):
 
     NONE = auto()
     LEADER = auto()
+    UNREPLICATED = auto()  # the leader's end, and also a failover, since no replica has that data
     ANY_NODE = auto()
 
 
@@ -47,6 +48,7 @@ class Reader(Generic[T]):
         self.url = {name: str(value) for name, value in service.for_clients().connection.options.items()}
         self.like = like or self.url.get(self.noun, "")
         self.has_copied = False  # the usage has the settings of `like`
+        self.obstacle = ""  # a sentence that says why no node answered, if that is known
 
     async def read(self, node: Node) -> T:
         """Raises Refused, Failed or WireError. Without this method, no node is asked."""
@@ -61,6 +63,25 @@ class Reader(Generic[T]):
         return Usage(
             words="the requests of the service" if self.service.connection.requests else "default options"
         )
+
+    def volatile(self, answers: Mapping[str, T]) -> tuple[Volatile, str]:
+        """Returns which data the running servers have, or may have, only in memory, and a sentence that says why.
+
+        A store that always writes its data to files needs no such method.
+        """
+        return Volatile.NONE, ""
+
+    def without_files(self, answers: Mapping[str, T]) -> Volatile:
+        """Returns whose end destroys data if that node comes back empty."""
+        return Volatile.ANY_NODE
+
+    def unread(self, answers: Collection[str], what: str) -> str:
+        """Returns a sentence if a node is not among those that answered. `what` completes "whether db …"."""
+        silent = [node.name for node in self.service.nodes if node.name not in answers]
+        if not silent:
+            return ""
+        why = self.obstacle or f"{join(silent)} did not answer."
+        return f"Can't check whether {self.service.name} {what}. {why}"
 
     def names(self, answer: T) -> Collection[str]:
         """What `like` may name."""

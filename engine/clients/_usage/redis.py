@@ -38,24 +38,43 @@ class RedisReader(Reader[list[Info]]):
         asked += [FROM_REPLICAS] if read_from == "replicas" else []
         words = words_of(asked, DEFAULTS if wait == "0" else "")
         options = {} if wait == "0" else {"wait": int(wait) if wait.isdecimal() else wait}
-        return Usage(options, read_from, words, *self._volatile(answers))
+        return Usage(options, read_from, words)
 
-    def _volatile(self, answers: Mapping[str, list[Info]]) -> tuple[Volatile, str]:
-        infos = [each for node in self.service.nodes for each in answers.get(node.name, [{}])]
-        servers = [each for each in infos if _mode(each) != "sentinel"] or [{}]
+    def volatile(self, answers: Mapping[str, list[Info]]) -> tuple[Volatile, str]:
+        """The drivers check whether the next start has an append-only file too."""
+        servers, name = _servers(answers), self.service.name
         logs = {server.get("aof_enabled") for server in servers}
-        if logs == {"1"}:
-            return Volatile.NONE, ""
-        primaries = {server.get("run_id") for server in servers if server.get("role") == "master"}
-        is_sharded = "slot" in self.url or len(primaries) > 1 or "cluster" in map(_mode, servers)
-        name = self.service.name
         if logs == {"0"}:
             why = f"{name} has no append-only file, so a primary that restarts can lose its keys."
         elif "0" in logs:
             why = f"A node of {name} has no append-only file, so a restart can lose keys."
+        elif unread := self.unread(answers, "has an append-only file"):
+            why = unread
+        elif logs != {"1"}:
+            why = f"Can't check whether {name} has an append-only file. A node did not tell it in `INFO`."
+        elif any(map(_writes_first_file, servers)):
+            why = f"{name} has not finished writing its first append-only file."
         else:
-            why = f"{name} may have no append-only file: `appendonly` was not read on every node."
-        return Volatile.ANY_NODE if is_sharded else Volatile.LEADER, why
+            return Volatile.NONE, ""
+        return self.without_files(answers), why
+
+    def without_files(self, answers: Mapping[str, list[Info]]) -> Volatile:
+        """An empty replica copies all keys again. With shards, the other primaries count as followers too."""
+        servers = _servers(answers)
+        primaries = {server.get("run_id") for server in servers if server.get("role") == "master"}
+        modes = set(filter(None, map(_mode, servers)))
+        is_unsharded = modes == {"standalone"} and len(primaries) <= 1 and "slot" not in self.url
+        return Volatile.LEADER if is_unsharded else Volatile.ANY_NODE
+
+
+def _servers(answers: Mapping[str, list[Info]]) -> list[Info]:
+    return [each for infos in answers.values() for each in infos if _mode(each) != "sentinel"]
+
+
+def _writes_first_file(server: Info) -> bool:
+    """After `CONFIG SET appendonly yes`, the file has the existing keys only once a rewrite has ended."""
+    is_rewriting = "1" in (server.get("aof_rewrite_in_progress"), server.get("aof_rewrite_scheduled"))
+    return is_rewriting and server.get("role") == "master" and server.get("aof_last_rewrite_time_sec") == "-1"
 
 
 def _mode(server: Info) -> str:

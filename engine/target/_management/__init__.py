@@ -9,6 +9,7 @@ from engine.wire import NO_TLS, NotConnected
 from engine.wire.http import Http as Pool
 from engine.wire.http import Response
 
+NATS_DISTANCE = 8222 - 4222  # from the default port of clients to that for monitoring
 RABBITMQ_DISTANCE = 15672 - 5672  # from the default port of clients to that of the management API
 
 

@@ -11,7 +11,7 @@ from apps.schedules.services import save_schedule
 from apps.targets.models import Target
 from engine.assessment import Options, Plan
 from tests.apps.assessments.test_schedules import fire
-from tests.support.records import stores
+from tests.support.records import evidence, stores
 from tests.support.rows import factories
 from tests.support.rows.stored_assessments import end
 
@@ -99,6 +99,7 @@ def test_the_objective_of_the_service_allows_a_loss(orders):
 
 
 @pytest.mark.slow
+@evidence.known(evidence.NO_APPEND_ONLY_FILE)
 def test_a_stored_schedule_writes_nothing_until_a_person_allows_it(orders, admin_client):
     hourly = {"cron": "0 * * * *", "timezone": "UTC", "enabled": True}
     schedule = save_schedule({**hourly, "service": "orders"}, by="ada")

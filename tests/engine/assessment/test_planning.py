@@ -12,6 +12,7 @@ from engine.assessment.questions import Questions
 from engine.errors import BadInput, Refused, Unreachable
 from engine.experiment import Experiment, Step
 from engine.json_object import Json
+from tests.support.records import evidence
 from tests.support.records.applications import ORDER, planned, service, shop
 
 usual = cache(planned)
@@ -97,7 +98,8 @@ def test_calls_of_processes_that_are_not_seen_count_as_out_of_reach(monkeypatch:
         raise Unreachable("No process of api1 was found on this host.")
 
     monkeypatch.setattr(Step, "rehearse", unseen)
-    plan = planning.plan(replace(shop()["api"], depends_on=("db",)), [shop()["db"]])
+    with evidence.known():
+        plan = planning.plan(replace(shop()["api"], depends_on=("db",)), [shop()["db"]])
     assert list(asked(plan)) == ["api", "all -> db", "api -> db (read-only)", "db", STARTS[0], DISKS[0]]
 
 

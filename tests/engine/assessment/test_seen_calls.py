@@ -14,6 +14,7 @@ from engine.inspection._dependencies import call_traffic
 from engine.inspection._dependencies.call_learning import Dependency
 from engine.json_object import Json
 from engine.target import Target
+from tests.support.records import evidence
 
 PAY = Dependency("web", "pay.example.test:443", "pay.example.test:443")
 SOCKETS = [Dependency(a, b, f"/run/{b}.sock", True, True) for a, b in (("web", "php"), ("php", "db"))]
@@ -32,7 +33,8 @@ def planned(*calls: Dependency, **options: Any) -> Plan:
         service("ratings", "http", 8081),
     ]
     browse = {"name": "browse", "steps": [{"get": "/"}]}
-    return planning.plan(web, known, [browse], rehearse=False, calls=calls, **options)
+    with evidence.known():
+        return planning.plan(web, known, [browse], rehearse=False, calls=calls, **options)
 
 
 def test_what_is_called_but_not_listed_is_named_and_gets_no_fault() -> None:

@@ -84,13 +84,13 @@ def test_what_elects_the_leader_gets_no_faults():
 
 
 def test_the_health_checks_of_an_earlier_finding_can_still_be_selected():
-    plan = planned(only=("orders#leader-killed#",))
+    plan = planned(only=("orders#leader-killed#",), allow_data_loss=True)
     assert asked(plan) == ["leader-killed"]
     assert "workload" not in plan.step(CHECK).document
 
 
 def test_without_test_data_the_headline_says_that_no_data_was_checked():
-    plan = planned(test_data=False)
+    plan = planned(test_data=False, allow_data_loss=True)
     assert "leader-killed" in asked(plan)
     assert not any("workload" in step.document for step in (*plan.steps, *plan.repairs))
     assert "no data was checked" in report(plan, []).headline
@@ -109,7 +109,8 @@ def test_a_cluster_without_a_leader_gets_no_question_about_one(monkeypatch):
     monkeypatch.setattr(planning.of_store, "usage_of", lambda *_, **__: planning.of_store.Usage())
     nodes = [{"name": f"n{n}", "address": f"127.0.0.1:{n}", "driver": {"memory": {}}} for n in (1, 2, 3)]
     service = Target.from_dict({"name": "orders", "kind": "mariadb", "nodes": nodes})
-    for options in (planning.Options(), planning.Options(test_data=False)):
+    for test_data in (True, False):
+        options = planning.Options(test_data=test_data, allow_data_loss=True)
         faults = [
             f
             for step in planning.plan(service, [service], options=options).steps

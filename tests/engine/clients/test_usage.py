@@ -12,6 +12,7 @@ from engine.errors import BadInput, Refused
 from engine.target import Target
 from engine.target.client_options import postgres_options
 from tests.support.databases.valkey import Server
+from tests.support.harness.deadline import until
 from tests.support.runs.leftovers import usage
 
 
@@ -84,7 +85,7 @@ async def test_a_silent_node_is_not_refused_and_not_waited_for(monkeypatch: pyte
     monkeypatch.setattr(asking, "TIMEOUT", 0.05)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         began = time.monotonic()
-        assert usage_of(service("redis://HOST", silent.getsockname()[1])).volatile is Volatile.LEADER
+        assert usage_of(service("redis://HOST", silent.getsockname()[1])).volatile is Volatile.ANY_NODE
     assert time.monotonic() - began < 10
 
 
@@ -96,7 +97,7 @@ def test_redis_is_volatile_without_an_append_only_file_and_needs_its_login() -> 
             plain = document("redis://HOST", server.port)
             assert "db has no append-only file" in usage(plain).why_volatile
             client.config_set("appendonly", "yes")
-            assert usage(plain).volatile is Volatile.NONE
+            until(lambda: usage(plain).volatile is Volatile.NONE)  # once the file is written
             down = {"name": "n2", "address": "127.0.0.1:1"}
             assert usage({**plain, "nodes": [*plain["nodes"], down]}).volatile is Volatile.LEADER
             client.execute_command("ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@dangerous")

@@ -230,4 +230,4 @@ def test_the_replicas_behind_a_sentinel_need_an_append_only_file_too(watched: tu
     say(say(replica, "ROLE")[2], "CONFIG", "SET", "appendonly", "yes")
     assert usage(what).volatile is Volatile.LEADER
     say(replica, "CONFIG", "SET", "appendonly", "yes")
-    assert usage(what).volatile is Volatile.NONE
+    until(lambda: usage(what).volatile is Volatile.NONE)

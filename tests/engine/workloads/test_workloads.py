@@ -258,7 +258,7 @@ def test_postgres_is_used_with_its_own_defaults_and_the_settings_of_the_url(
     until(lambda: pair.ask(follower, "SELECT to_regclass('carts')::text"))
     what = {**pair.target.to_dict(), "connection": {"options": {"options": "-c search_path=app"}}}
     found = usage(what)
-    assert (found.options["isolation"], found.volatile) == ("read-committed", Volatile.LEADER)
+    assert (found.options["isolation"], found.volatile) == ("read-committed", Volatile.UNREPLICATED)
     query = "SELECT array_agg(tablename::text) FROM pg_tables WHERE schemaname = 'app'"
     assert_removed_by_next_run(tmp_path, what, lambda: pair.ask(leader, query) or (), client=found.options)
 
@@ -373,6 +373,9 @@ async def test_on_mariadb(name: str, tmp_path: Path, mariadb: Cluster) -> None:
 def test_mariadb_is_used_with_its_own_isolation_level(tmp_path: Path, mariadb: Cluster) -> None:
     what, node = mariadb.document(), mariadb.nodes[0]
     assert usage(what).volatile is Volatile.NONE
+    sql(node, "CREATE USER narrow IDENTIFIED BY 'pw'; GRANT ALL ON lab.* TO narrow")
+    narrow = {**what, "connection": {"user": "narrow", "password": "pw", "database": "lab"}}
+    assert "Its user lacks `SELECT` on `*.*`" in usage(narrow).why_volatile
     sql(
         node,
         "SET GLOBAL TRANSACTION ISOLATION LEVEL READ COMMITTED; CREATE TABLE lab.carts (id int) ENGINE=MEMORY",

@@ -8,6 +8,7 @@ from engine.assessment import Options, Plan, planning
 from engine.drivers.kernel import Kernel
 from engine.target import Target
 from engine.target.capabilities import Queueing, Shaping
+from tests.support.records import evidence
 
 ORDER = {
     "name": "order",
@@ -41,7 +42,10 @@ def planned(options: Options | None = None, allow: planning.Allow = len, **chang
     """`changes` are other fields for services, by their names."""
     services = [replace(one, **changes.get(name, {})) for name, one in shop().items()]
     # The same plan with and without root or netem.
-    with patch.object(
-        Kernel, "why_not_offered", lambda _, needed: "No root." * (needed in (Shaping, Queueing))
+    with (
+        evidence.known(),
+        patch.object(
+            Kernel, "why_not_offered", lambda _, needed: "No root." * (needed in (Shaping, Queueing))
+        ),
     ):
         return planning.plan(services[0], services, (), options or Options(), allow=allow, rehearse=False)

@@ -8,6 +8,7 @@ from engine.judge.result import Fault, LeaderChange, LeaderView, Operations, Pha
 from engine.judge.setting_result import SettingValue
 from engine.target import Target
 from engine.verdict import Judgement, Verdict
+from tests.support.records import evidence
 
 NODES = ("n1", "n2", "n3")
 SETTINGS = {"appendonly": "no", "appendfsync": "everysec", "read_from": "leader"}
@@ -33,7 +34,8 @@ def store(nodes: int = 3, kind: str = "redis", *, has_driver: bool = True, **par
 
 def planned(service: Target | None = None, *others: Target, **options) -> Plan:
     service = service or store()
-    return planning.plan(service, [service, *others], options=Options(**options), rehearse=False)
+    with evidence.known(evidence.NO_APPEND_ONLY_FILE if service.kind == "redis" else evidence.ON_DISK):
+        return planning.plan(service, [service, *others], options=Options(**options), rehearse=False)
 
 
 def sound(step: Step) -> Result:

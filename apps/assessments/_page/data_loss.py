@@ -1,0 +1,21 @@
+"""The consent to data loss: its checkbox in a plan, and the page that asks for it where no plan is shown."""
+
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
+
+from engine.assessment import Plan
+from engine.assessment._data_loss import ALLOW, NeedsConsent
+
+
+def has_risks(plan: Plan) -> bool:
+    """Returns whether the checkbox changes this plan."""
+    gaps = (*plan.not_tested, *plan.refused_restarts)
+    is_left_out = any(gap.action == ALLOW for gap in gaps)
+    return is_left_out or any(step.may_lose_data for step in (*plan.steps, *plan.repairs))
+
+
+def question(request: HttpRequest, error: NeedsConsent, back: str) -> HttpResponse:
+    """Returns a page that sends the same form again, with the consent."""
+    fields = [(name, value) for name, value in request.POST.items() if name != "csrfmiddlewaretoken"]
+    context = {"why": error.why, "fields": fields, "back": back}
+    return render(request, "assessments/data_loss.html", context)

@@ -1,0 +1,82 @@
+"""The decision for one fault, from what the fault does and from the evidence about its store."""
+
+from typing import NamedTuple
+
+from engine import faults, kinds
+from engine.assessment import questions
+from engine.assessment.plan_parts import _ending
+from engine.assessment.questions import Trait
+from engine.clients import REGISTRY as CLIENTS
+from engine.clients._usage import NOT_ASKED, Volatile, volatility_of
+from engine.drivers import _next_start
+from engine.experiment.compatibility import lacks_requests
+from engine.faults import Fault, FaultTrait
+from engine.host._processes import host_snapshot
+from engine.json_object import Json
+from engine.parameters import build
+from engine.target import Target
+
+SIMULATED = "memory"
+FOLLOWERS = {"followers", "one-follower"}
+# The data that each event can destroy
+FOLLOWER_ENDS = (Volatile.ANY_NODE,)
+LEADER_ENDS = (Volatile.ANY_NODE, Volatile.LEADER, Volatile.UNREPLICATED)
+FAILOVER = (Volatile.UNREPLICATED,)
+
+
+class Risk(NamedTuple):
+    service: str
+    why: str  # a sentence
+
+
+def is_store(service: Target) -> bool:
+    """Sentinels and simulated nodes hold no data, and an HTTP service must describe its requests."""
+    has_data = not service.connection.sentinel and service.kind != SIMULATED
+    return has_data and service.kind in CLIENTS and not lacks_requests(service)
+
+
+def why_at_risk(service: Target, question: str, entry: Json, *, live: bool) -> str:
+    """Returns a sentence unless the data in `service` is known to survive this entry of an experiment's `faults`."""
+    name = next((key for key in entry if key in faults.REGISTRY), "")
+    if not (name and is_store(service)):
+        return ""
+    fault, verb = build(faults.REGISTRY.get(name), entry[name]), _ending(name)
+    if FaultTrait.DROPS_UNSYNCED in fault.traits:
+        return "It discards all that is not synced to disk."
+    if verb == "kills" and (why := _why_too_many(fault, service)):
+        return why
+    spares_leader = FOLLOWERS.issuperset(fault.nodes)
+    if verb:
+        endangered = FOLLOWER_ENDS if spares_leader else LEADER_ENDS
+    elif _may_fail_over(fault, question) and not spares_leader and len(service.nodes) > 1:
+        endangered = FAILOVER
+    else:
+        return ""
+    running = host_snapshot.once(volatility_of)(service, live=live)
+    if running.volatile in endangered:
+        return running.why
+    return _why_empty(service, live) if running.without_files in endangered else ""
+
+
+def _why_too_many(fault: Fault, service: Target) -> str:
+    """No setting proves that a cluster forms again, or that a server without a log repairs its files."""
+    if len(service.nodes) > 1:
+        is_majority = 2 * fault.max_nodes(service) > len(service.nodes)
+        return "It kills most or all nodes at once." if is_majority else ""
+    facts = kinds.of(service.kind)
+    return (
+        "It kills the only server." if "all" in fault.nodes and not (facts.durable or facts.in_memory) else ""
+    )
+
+
+def _may_fail_over(fault: Fault, question: str) -> bool:
+    hits_leader = questions.named(question).traits & (Trait.HITS_LEADER | Trait.ISOLATES)
+    return FaultTrait.FREEZES in fault.traits or bool(hits_leader)
+
+
+@host_snapshot.once
+def _why_empty(service: Target, live: bool) -> str:
+    """Any node may be the leader by the time of its step, so each one counts."""
+    if not live:
+        return f"Can't check whether {service.name} comes back with its data. {NOT_ASKED}"
+    return next(filter(None, map(_next_start.why_empty, service.nodes)), "")
