@@ -52,7 +52,15 @@ def assess(stack: Stack, options: list[str], outcome: Outcome) -> None:
             outcome.seconds_to_defect = seconds
 
     status, outcome.minutes_to_assess = _chaosboard(
-        stack, "assess", file, "--restart", "--json", result, *options, on_line=note_defect
+        stack,
+        "assess",
+        file,
+        "--restart",
+        "--allow-data-loss",
+        "--json",
+        result,
+        *options,
+        on_line=note_defect,
     )
     if status not in (0, 1):
         outcome.problems.append(f"assess exited with status {status}: {_last_line(stack, 'assess')}")

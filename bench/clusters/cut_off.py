@@ -153,7 +153,15 @@ def is_right(case: str, folder: Path) -> bool:
         file.write_text(
             document.dump({"target": "shop", "targets": [store.service, entry], "journeys": [ORDER]})
         )
-        command = ["assess", str(file), "--only", "leader-cut-off", "--json", str(output)]
+        command = [
+            "assess",
+            str(file),
+            "--only",
+            "leader-cut-off",
+            "--allow-data-loss",
+            "--json",
+            str(output),
+        ]
         subprocess.run([sys.executable, "-m", "engine", *command], cwd=ROOT)
         end_warden(folder / "state")
         missing = len(acknowledged - set(store.read()))

@@ -40,7 +40,8 @@ def set_up(board: Board, address: str = ADDRESS) -> int:
 def finished(board: Board, service: int, **options: object) -> tuple[Json, Json]:
     """Makes an assessment, and returns it with its report."""
     end = time.monotonic() + ASSESSMENT_TIMEOUT
-    path = f"assessments/{board.api(f'services/{service}/assess', {'fail_on': 'defects', **options})['id']}"
+    options = {"fail_on": "defects", "allow_data_loss": True, **options}
+    path = f"assessments/{board.api(f'services/{service}/assess', options)['id']}"
     while board.api(path)["state"] == "running" and time.monotonic() < end:
         time.sleep(5)  # the API is polled, as by a user's script
     return board.api(path), board.api(f"{path}/report/json")

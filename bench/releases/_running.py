@@ -46,7 +46,9 @@ def prove(case: Case, form: str, stack: Stack) -> Outcome:
 def assess(case: Case, form: str, stack: Stack, options: list[str]) -> Outcome:
     file = stack.write("assess.yaml", _fill((case.folder / "assess.yaml").read_text(), case, form, stack))
     result = stack.folder / "assess.json"
-    status, minutes = _chaosboard(stack, "assess", file, "--restart", "--json", result, *options)
+    status, minutes = _chaosboard(
+        stack, "assess", file, "--restart", "--allow-data-loss", "--json", result, *options
+    )
     if status not in (0, 1, 2) or not result.exists():
         raise SetupError(f"assess exited with status {status}: {_last_line(stack, 'assess')}")
     return Outcome.of(json.loads(result.read_text()), minutes)

@@ -130,7 +130,9 @@ def _assess(service: Service, name: str, options: Sequence[str]) -> list[Any]:
         )
         if _chaosboard(stack, "init", URL, "--from", recording, "--store", STORE, "-o", file)[0]:
             raise SetupError(_last_line(stack, "init"))
-    minutes = _chaosboard(stack, "assess", file, "--restart", "--json", result, *options)[1]
+    minutes = _chaosboard(
+        stack, "assess", file, "--restart", "--allow-data-loss", "--json", result, *options
+    )[1]
     print(f"  {name}, {minutes:.1f} min: {json.loads(result.read_text())['verdict']}", flush=True)
     shutil.copy(stack.folder / "assess.txt", result.with_suffix(".txt"))
     return [each for each in json.loads(result.read_text())["findings"] if each["class"] == "defect"]

@@ -118,7 +118,7 @@ class Dashboard:
     def assess(self) -> Json:
         """Runs a quick assessment, and returns its report."""
         self.await_health()
-        options = {"quick": True, "restart": True}
+        options = {"quick": True, "restart": True, "allow_data_loss": True}
         number = self._board.api("POST", f"services/{self._entry()['id']}/assess", options)["id"]
         while self._board.api("GET", f"assessments/{number}")["state"] == "running":
             time.sleep(5)  # between two questions
