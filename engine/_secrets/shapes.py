@@ -43,7 +43,7 @@ _FORMS = {
     "curl": r"(?<!\S)(?:-u ?|--user[ =])['\"]?[^\s:]{,128}+:([^\s'\"]++)",
     "mysql mariadb": r"\b(?:mysql|mariadb)[\w-]{,8}+ [^\n]{,200}?(?<= )-p(\S++)",
     "-cli": r"\b(?:redis|valkey)-cli\b[^\n]{,200}? '?-a(?:',)? '?([^\s']++)",
-    "requirepass masterauth": r"\b(?:requirepass|masterauth) \"?([^\s\"]++)",
+    "requirepass masterauth primaryauth": r"\b(?:requirepass|masterauth|primaryauth) \"?([^\s\"]++)",
     # In a path, only a long run of letters and digits tells a token from the name of a package.
     _PREFIXES.lower(): r"(?<![\w.-])(?:(?<!/)|(?=[\w.-]{,40}?[A-Za-z0-9]{20}))"
     rf"((?:{'|'.join(map(re.escape, _PREFIXES.split()))})"

@@ -25,7 +25,7 @@ from engine.host.processes import describe, link
 
 TIMEOUT = 1.0  # seconds for a Redis on this host to name its configuration file
 _REDIS = re.compile(r"(\S*(?:redis|valkey)-(?:server|sentinel))\b.*:(\d+)(?: \[(\w+)\])?\Z")
-_SECRETS = ("requirepass", "masterauth", "tls-key-file-pass", "tls-client-key-file-pass")
+_SECRETS = ("requirepass", "masterauth", "primaryauth", "tls-key-file-pass", "tls-client-key-file-pass")
 # options of Redis
 _SEVERAL_WORDS = ("save", "bind", "replicaof", "client-output-buffer-limit", "oom-score-adj-values")
 # What a program tells itself when it runs itself anew, such as its sockets and workers; started so, it would wait for them.

@@ -27,7 +27,8 @@ class Nats(Kind):
     admin_page = rb"href=\S*varz\b"
     auxiliary_ports = {"nats": (6222, 7422, 7777, 8222)}
 
-    data_settings = ("sd|store_dir",)
+    # `STORE` in capitals is more likely a variable, which may name any directory.
+    data_settings = ("sd|store_?dir|(?-i:[Ss]tore)",)
     data_folder = "jetstream"
     leader_remedy = (
         "Enable JetStream and `http_port`, and set the connection's option `management_port` to that port"

@@ -117,6 +117,9 @@ def test_a_path_in_a_container_must_be_on_a_volume(tmp_path):
         ("nats", "n.conf", "jetstream { store_dir: data; max_mem: 1G }", "data"),
         ("nats", "n.conf", "jetstream : {store_dir 'a #1'}", "a #1"),
         ("nats", "n.conf", "STORE: data\njetstream {store_dir: $STORE}", "data"),
+        ("nats", "n.conf", "jetstream { store: data }", "data"),
+        ("nats", "n.conf", "StoreDir = data\njetstream: enabled", "data"),
+        ("nats", "n.conf", "jetstream { storedir: data }\nSTORE: logs", "data"),
     ],
 )
 def test_a_path_in_a_configuration_is_read_whole(found, tmp_path, kind, file, content, directory):

@@ -17,3 +17,24 @@ def test_a_replica_in_a_redis_cluster_starts_without_replicaof(monkeypatch, clus
     with socket.create_server(("127.0.0.1", 0)) as server:
         arguments = command_lines._redis_arguments(server.getsockname()[1], ("", ""))
     assert ("--replicaof" in arguments) == names_primary
+
+
+def test_the_passwords_in_the_file_of_a_valkey_stay_off_its_command_line(monkeypatch):
+    """Valkey lists a renamed option under both names."""
+    answers = {
+        "INFO": "redis_version:7.2.4\r\nvalkey_version:8.0.1\r\nconfig_file:/etc/valkey.conf\r\n",
+        "CONFIG": [
+            "masterauth",
+            "crimson",
+            "primaryauth",
+            "crimson",
+            "requirepass",
+            "crimson",
+            "port",
+            "7000",
+        ],
+    }
+    monkeypatch.setattr(command_lines, "_call", lambda stream, command, *words: answers[command])
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        arguments = command_lines._redis_arguments(server.getsockname()[1], ("", ""))
+    assert arguments == ["/etc/valkey.conf", "--port", "7000"]
