@@ -102,6 +102,8 @@ class Dataset(ABC):
     kept: str = field(default="", kw_only=True)  # why `remove` leaves the data; "" if it removes it
     # Client numbers for `prepare` and `remove`, so that each attempt begins at another node
     attempts: Iterator[int] = field(default_factory=itertools.count, init=False, repr=False)
+    # Whether `_remove_abandoned` also deletes `kept` data, for which a later run calls it after LIFETIME
+    _is_kept_by_record: ClassVar[bool] = False
 
     def follow(self, target: Target) -> None:
         """Opens new sessions to the same nodes at their new addresses."""

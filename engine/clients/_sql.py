@@ -5,16 +5,15 @@ not happened: its connection is closed, and the server rolls it back.
 """
 
 import asyncio
-import re
-import time
 from abc import abstractmethod
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec
-from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Session
+from engine.clients import EVERYTHING, Client, Dataset, Failed, Session, _marks
 from engine.clients._following import looks_for_successor
 from engine.clients._leadership import Answers, Claim, Leadership, claimants
 from engine.clients._sql_connections import (
@@ -24,6 +23,7 @@ from engine.clients._sql_connections import (
     PrimaryFinder,
     Replication,
     Server,
+    SqlError,
     at_node,
     close_after,
 )
@@ -92,8 +92,7 @@ class SqlDataset(Dataset):
         super().__init__(target, use)
         self.servers = servers
         self.finder = PrimaryFinder(servers(target), Leadership(), replication)
-        name = f"chaosboard_{use.began:x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}"
-        self.tables = Tables(name, use.what, dialect, lock)
+        self.tables = Tables(_marks.name_for(use), use.what, dialect, lock)
         self.replicas = Replicas(self.tables)
         self.group: list[str] = []  # the nodes that took writes at the start, if there were several
         self._has_terms = False  # whether a new primary can be told from the old one
@@ -171,9 +170,10 @@ class SqlDataset(Dataset):
     async def _create_tables(self, connection: Connection) -> None:
         """Also drops the old tables of load processes that died."""
         dialect, sql = self.tables.dialect, self.tables.sql
-        for (name,) in await connection.ask(dialect.old_tables):
-            if _age(str(name)) > LIFETIME:
-                await connection.ask(f"DROP TABLE IF EXISTS {name}")
+        for name, comment in await connection.ask(dialect.old_tables):
+            if _marks.is_expired(str(name), comment):
+                with suppress(SqlError):  # it may belong to another login
+                    await connection.ask(f"DROP TABLE IF EXISTS {name}")
         for statement in dialect.tables:
             await connection.ask(sql(statement))
         rows = {**self.use.given, **({GUARD: 0} if self.use.what == "queue" else {})}
@@ -184,12 +184,6 @@ class SqlDataset(Dataset):
     async def _drop_tables(self, connection: Connection) -> None:
         await connection.ask(self.tables.sql("DROP TABLE IF EXISTS {t}"))
         await connection.ask(self.tables.sql("DROP TABLE IF EXISTS {t}_q"))
-
-
-def _age(table: str) -> float:
-    """Seconds since the run that made the table began; 0 for a table that no run made."""
-    match = re.fullmatch(r"chaosboard_([0-9a-f]{8})_[a-z0-9]+(_q)?", table)
-    return time.time() - int(match[1], 16) if match else 0.0
 
 
 class SqlSession(Session):

@@ -23,7 +23,7 @@ class Dialect:
     put: str
     add: str
     append: str
-    old_tables: str
+    old_tables: str  # lists the names and comments of the tables that earlier runs may have left
     update_returns: bool  # UPDATE … RETURNING gives the new version
     try_lock: str = ""  # takes a lock for the session without waiting, and tells whether it got it
     unlock: str = ""  # tells whether the session had that lock

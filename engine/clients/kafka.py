@@ -1,7 +1,6 @@
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
@@ -71,6 +70,8 @@ class Kafka(Client):
 class _Dataset(Dataset):
     """All clients share one position in the partition, as the members of a group do."""
 
+    _is_kept_by_record: ClassVar[bool] = True
+
     client: Kafka
     topic: str
     position: int = 0
@@ -103,6 +104,9 @@ class _Dataset(Dataset):
         if not self.kept:
             await self._administer(lambda broker, _: _delete(broker, [self.topic]))
 
+    async def _remove_abandoned(self, operations: int) -> None:
+        await self._administer(lambda broker, _: _delete(broker, [self.topic]))
+
     async def _administer(
         self, act: Callable[[kafka_broker.Broker, kafka_broker.Metadata], Awaitable[None]]
     ) -> None:
@@ -118,7 +122,7 @@ class _Dataset(Dataset):
                 ) from None
 
     async def _create(self, broker: kafka_broker.Broker, known: kafka_broker.Metadata) -> None:
-        """Kafka expires records, but no topics. So this also deletes those that killed runs have left."""
+        """A topic has no place for a mark. So those of earlier runs are deleted only by their runs' records."""
         from aiokafka.protocol.admin import CreateTopicsRequest
 
         client = self.client
@@ -142,9 +146,6 @@ class _Dataset(Dataset):
         _, code, words = answer.topic_errors[0]
         if code not in (0, TOPIC_EXISTS):
             raise kafka_broker.ServerError(code, f"topic {self.topic}", words)
-        if old := [topic for topic in known.topics if (records.age_of(topic) or 0) > LIFETIME]:
-            with suppress(kafka_broker.ServerError):
-                await _delete(broker, old)
 
 
 async def _delete(broker: kafka_broker.Broker, topics: list[str]) -> None:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from engine.clients._leadership import Claim
+from engine.clients._marks import mark_for
 from engine.clients._mysql_replication import MysqlReplication
 from engine.clients._sql import LEVELS, SqlClient, isolation_param
 from engine.clients._sql_connections import Connection, ConnectionLost, Replication, Rows, SqlError
@@ -35,8 +36,10 @@ UPSERT = (
     " ON DUPLICATE KEY UPDATE %s, n = LAST_INSERT_ID(n + 1)"
 )
 TABLES = (
-    "CREATE TABLE IF NOT EXISTS {t} (k varchar(64) PRIMARY KEY, v mediumtext, c bigint, n bigint) ENGINE=InnoDB",
-    "CREATE TABLE IF NOT EXISTS {t}_q (id bigint AUTO_INCREMENT PRIMARY KEY, v bigint) ENGINE=InnoDB",
+    "CREATE TABLE IF NOT EXISTS {t} (k varchar(64) PRIMARY KEY, v mediumtext, c bigint, n bigint) ENGINE=InnoDB"
+    f" COMMENT='{mark_for('{t}')}'",
+    "CREATE TABLE IF NOT EXISTS {t}_q (id bigint AUTO_INCREMENT PRIMARY KEY, v bigint) ENGINE=InnoDB"
+    f" COMMENT='{mark_for('{t}_q')}'",
 )
 
 
@@ -67,8 +70,8 @@ class Mariadb(SqlClient):
             put=UPSERT % ("v", "v = VALUES(v)"),
             add=UPSERT % ("c", "c = c + VALUES(c)"),
             append=UPSERT % ("v", "v = CONCAT(v, VALUES(v))"),
-            old_tables="SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()"
-            " AND table_name LIKE 'chaosboard\\_%'",
+            old_tables="SELECT table_name, table_comment FROM information_schema.tables"
+            " WHERE table_schema = DATABASE() AND table_name LIKE 'chaosboard\\_%'",
             update_returns=False,
         )
 

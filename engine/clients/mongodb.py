@@ -1,13 +1,12 @@
 import asyncio
 import re
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec, Place
-from engine.clients import EVERYTHING, LIFETIME, Client, Dataset, Failed, Gone, Session
+from engine.clients import EVERYTHING, Client, Dataset, Failed, Gone, Session, _marks
 from engine.clients._following import looks_for_successor
 from engine.clients._mongodb_members import Members
 from engine.clients._mongodb_operations import OPERATIONS, Documents, Operation
@@ -105,7 +104,7 @@ class Mongodb(Client):
         concern: Json = {"w": int(self.w) if self.w.isdecimal() else self.w or None, "j": self.journal}
         return Documents(
             database=self.database or database_of(target.connection),
-            name=f"chaosboard_{use.began:x}_{re.sub('[^a-z0-9]', '', use.prefix.lower())[-8:]}",
+            name=_marks.name_for(use),
             what=use.what,
             write_concern=concern,
             read_concern=self.read_concern or "",
@@ -169,11 +168,12 @@ class _Dataset(Dataset):
         collection = await operation.at_primary()
         database = collection.database
         with suppress(OperationFailure):  # the user may have rights on single collections only
-            for name in await database.list_collection_names(filter={"name": {"$regex": NAME}}):
-                if time.time() - int(name.split("_")[1], 16) > LIFETIME:
-                    await database.drop_collection(name)
+            listed = await database.list_collections(filter={"name": {"$regex": NAME}})
+            for old in await listed.to_list():
+                if _marks.is_expired(old["name"], _mark_of(old)):
+                    await database.drop_collection(old["name"])
         try:
-            await database.create_collection(collection.name, check_exists=False)
+            await _create_marked(database, collection.name)
         except OperationFailure as error:
             if error.code != NAMESPACE_EXISTS:
                 raise
@@ -181,6 +181,21 @@ class _Dataset(Dataset):
             await operation.change(key, {"$set": {"v": value}})
         self._collection_id = await operation.collection_id()
         return Answer(None)
+
+
+async def _create_marked(database: Any, name: str) -> None:
+    """A collection has no comment, so its mark is the description of a validator that checks nothing."""
+    from pymongo.errors import OperationFailure
+
+    validator = {"$jsonSchema": {"description": _marks.mark_for(name)}}
+    try:
+        await database.create_collection(name, check_exists=False, validator=validator, validationLevel="off")
+    except OperationFailure:  # a server that only imitates MongoDB may have no validators
+        await database.create_collection(name, check_exists=False)
+
+
+def _mark_of(listed: Json) -> object:
+    return listed.get("options", {}).get("validator", {}).get("$jsonSchema", {}).get("description")
 
 
 async def _drop(operation: Operation) -> Answer:

@@ -19,6 +19,7 @@ from engine.wire.opensearch import ODD, Api, ErrorStatus
 
 PREFIX = "chaosboard-"  # of the name of each test index
 MARK = "chaosboard_expires"  # in the `_meta` of a test index: when a later run may delete it, in Unix seconds
+_MARKED = "chaosboard_index"  # beside MARK: the name of the index, which a copy does not have
 MAX_NAME = 200  # characters; the server allows 255 bytes
 MAX_USUAL_SHARDS = 16
 ATTEMPT_TIMEOUT = 4.0  # seconds after which the next node is asked to create or delete the index
@@ -155,7 +156,7 @@ class _Dataset(Dataset):
         body = {
             "settings": settings | {"index.max_result_window": PAGE},
             "mappings": {
-                "_meta": {MARK: int(time.time()) + LIFETIME},
+                "_meta": {MARK: int(time.time()) + LIFETIME, _MARKED: self.index},
                 "properties": {FIELD: {"type": "long"}},
             },
         }
@@ -185,9 +186,11 @@ class _Dataset(Dataset):
         await api.health(
             self.index, wait_for_status="yellow", wait_for_no_initializing_shards="true", timeout=wait
         )
-        marked = await api.ask("GET", f"/{PREFIX}*/_mapping", filter_path=f"*.mappings._meta.{MARK}")
+        marked = await api.ask("GET", f"/{PREFIX}*/_mapping", filter_path="*.mappings._meta.chaosboard_*")
         for name, index in marked.items():
-            if name.startswith(PREFIX) and index["mappings"]["_meta"][MARK] < time.time():
+            meta = index["mappings"]["_meta"]
+            is_own = name.startswith(PREFIX) and MARK in meta and meta.get(_MARKED, name) == name
+            if is_own and meta[MARK] < time.time():
                 await _delete(api, name)
 
 

@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from engine.clients import EVERYTHING
 from engine.clients._leadership import Claim
+from engine.clients._marks import mark_for
 from engine.clients._postgres_replication import PostgresReplication
 from engine.clients._sql import SqlClient
 from engine.clients._sql_connections import Connection, ConnectionLost, Replication, Rows, SqlError
@@ -39,8 +40,15 @@ PLAIN_CLAIM = "SELECT pg_is_in_recovery(), pg_postmaster_start_time()::text, fal
 LOCK_KEY = "('x' || left(md5('{t}'), 16))::bit(64)::bigint"  # of the run's advisory lock
 TABLES = (
     "CREATE TABLE IF NOT EXISTS {t} (k text PRIMARY KEY, v text, c bigint, n bigint)",
+    f"COMMENT ON TABLE {{t}} IS '{mark_for('{t}')}'",
     "CREATE TABLE IF NOT EXISTS {t}_q (id bigserial PRIMARY KEY, v bigint)",
+    f"COMMENT ON TABLE {{t}}_q IS '{mark_for('{t}_q')}'",
 )
+# Only in the schema of new tables, which comes first in the search path: a name alone then means this table.
+OLD_TABLES = """
+SELECT relname, obj_description(c.oid, 'pg_class') FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind = 'r' AND relname LIKE 'chaosboard\\_%%' AND nspname = current_schema()
+"""
 
 
 @dataclass(frozen=True)
@@ -65,7 +73,7 @@ class Postgres(SqlClient):
             put=UPSERT % ("v", "v = EXCLUDED.v"),
             add=UPSERT % ("c", "c = {t}.c + EXCLUDED.c"),
             append=UPSERT % ("v", "v = {t}.v || EXCLUDED.v"),
-            old_tables="SELECT tablename FROM pg_tables WHERE tablename LIKE 'chaosboard\\_%%' AND schemaname = 'public'",
+            old_tables=OLD_TABLES,
             update_returns=True,
             try_lock=f"SELECT pg_try_advisory_lock({LOCK_KEY})",
             unlock=f"SELECT pg_advisory_unlock({LOCK_KEY})",

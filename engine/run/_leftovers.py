@@ -11,12 +11,12 @@ import time
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import IO, TypedDict
+from typing import IO, NotRequired, TypedDict
 from urllib.parse import quote
 
 from engine import state as files
+from engine.clients import LIFETIME, Dataset, Failed, Gone, Unknown
 from engine.clients import REGISTRY as CLIENTS
-from engine.clients import Dataset, Failed, Gone, Unknown
 from engine.experiment import compatibility
 from engine.json_object import Json
 from engine.parameters import build
@@ -39,6 +39,7 @@ class Record(TypedDict):
     prefix: str
     began: int  # as in `DataSpec`
     operations: int  # the run made at most so many
+    is_kept: NotRequired[bool]  # the data stays for LIFETIME
 
 
 class Leftovers:
@@ -56,9 +57,10 @@ class Leftovers:
             "prefix": dataset.use.prefix,
             "began": dataset.use.began,
             "operations": MIN_STEP,
+            "is_kept": bool(dataset.kept),
         }
         # A plug-in's `remove` may rely on its `prepare`.
-        self._is_removable = not dataset.kept and service.kind in CLIENTS.built_in()
+        self._is_removable = _can_remove(dataset) and service.kind in CLIENTS.built_in()
         self._file: IO[str] | None = None
         self._operations = 0
 
@@ -78,9 +80,10 @@ class Leftovers:
                 os.pwrite(self._file.fileno(), json.dumps(self._record).encode(), 0)  # it never gets shorter
 
     def forget(self) -> None:
-        """The data of this run is removed."""
-        with suppress(OSError):
-            self._path.unlink()
+        """The data of this run is removed, unless it is kept."""
+        if not self._record["is_kept"]:
+            with suppress(OSError):
+                self._path.unlink()
 
     def close(self) -> None:
         if self._file:
@@ -102,7 +105,7 @@ class Leftovers:
                     continue
                 if time.time() - path.stat().st_mtime > MAX_AGE:
                     path.unlink()
-                elif self._is_of_this_service(record := files.read(path)):
+                elif self._is_of_this_service(record := files.read(path)) and _is_due(record):
                     found.append((int(record["began"]), path, record))
         return [(path, record) for _, path, record in sorted(found, reverse=True)]
 
@@ -124,9 +127,17 @@ class Leftovers:
         )
 
 
+def _can_remove(dataset: Dataset) -> bool:
+    return not dataset.kept or dataset._is_kept_by_record
+
+
+def _is_due(record: Record) -> bool:
+    return not record.get("is_kept") or time.time() - record["began"] > LIFETIME
+
+
 async def _remove(dataset: Dataset, operations: int) -> None:
     """Raises Failed or Unknown."""
-    if dataset.kept:
+    if not _can_remove(dataset):
         raise Failed(dataset.kept)
     for attempt in range(1, ATTEMPTS + 1):
         try:

@@ -41,6 +41,7 @@ from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until, until_async
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs import operations
+from tests.support.runs.leftovers import assert_only_marked_data_expires, assert_removed_by_next_run
 from tests.support.runs.replicas import loaded
 from tests.support.runs.sessions import call, leaders
 from tests.support.runs.sessions import prepared as dataset_of
@@ -89,6 +90,20 @@ async def test_a_replica_is_behind_while_it_lags_and_differs_once_it_has_caught_
         load.dataset.replicas._goals.reached("n2")  # that goal is from before the last write
         sql(pair.replica, "START REPLICA IO_THREAD")
     assert load.replicas == {"n1": ("same", 0), "n2": ("differs", 2)}
+
+
+def test_only_tables_with_the_mark_or_a_record_are_dropped(pair: Pair, tmp_path: Path) -> None:
+    def tables() -> set[str]:
+        return {name for (name,) in sql(pair.source, "SHOW TABLES FROM lab")}
+
+    def imitate(table: str) -> None:
+        sql(pair.source, "CREATE TABLE lab.chaosboard_20260115_results (id int PRIMARY KEY)")
+        sql(pair.source, f"CREATE TABLE lab.{table}copy LIKE lab.{table}")  # which copies the comment
+
+    before = tables()
+    assert_only_marked_data_expires(pair.service(), tables, imitate)
+    assert_removed_by_next_run(tmp_path, pair.service(), tables)
+    sql(pair.source, f"USE lab; DROP TABLE {', '.join(tables() - before)}")
 
 
 async def test_each_write_gets_the_next_version_of_its_key(

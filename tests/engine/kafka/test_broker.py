@@ -14,7 +14,7 @@ from aiokafka import AIOKafkaProducer
 from aiokafka.admin import NewTopic
 
 from engine import inspection, kinds
-from engine.clients import LIFETIME, Failed
+from engine.clients import Failed
 from engine.errors import BadInput, Refused
 from engine.experiment import Experiment, destinations
 from engine.host import ports
@@ -43,6 +43,7 @@ from tests.support.harness.patience import bear_stalls
 from tests.support.harness.priority import hurried
 from tests.support.runs import operations
 from tests.support.runs.leftovers import assert_removed_by_next_run, containers, run, usage
+from tests.support.runs.leftovers import records as records_of_runs
 from tests.support.runs.sessions import call, prepared
 from tests.support.runs.wardens import end_warden
 
@@ -124,17 +125,32 @@ async def test_the_probe_creates_no_topic(cluster: Cluster) -> None:
 async def test_a_broker_whose_advertised_name_is_unknown_here_is_reached_at_its_node(
     cluster: Cluster,
 ) -> None:
-    old = f"chaosboard.workload.{int(time.time()) - LIFETIME - 60}.killed"
-    for topic in (old, "chaosboard.mine"):
-        await kafka.create(cluster, topic, [1])
-    await eventually(lambda: kafka.topics(cluster), lambda names: {old, "chaosboard.mine"} <= names)
     dataset = await prepared(hidden(cluster), "set", acks=1)
     await eventually(lambda: call(dataset, "add", 7), bool)
     assert await call(dataset, "read", last=True) == [7]
     assert (await look(hidden(cluster))).ok
     await dataset.remove()
-    await eventually(lambda: kafka.topics(cluster), lambda names: not {old, dataset.topic} & names)
-    assert "chaosboard.mine" in await kafka.topics(cluster)
+    await eventually(lambda: kafka.topics(cluster), lambda names: dataset.topic not in names)
+
+
+def test_only_topics_with_a_record_are_deleted_and_a_kept_one_after_a_day(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    def topics() -> set[str]:
+        return asyncio.run(kafka.topics(cluster))
+
+    what, of_user = service(cluster), "chaosboard.workload.1026011500.results"
+    asyncio.run(kafka.create(cluster, of_user, [1]))
+    until(lambda: of_user in topics())
+    before = topics()
+    run(tmp_path, what, client={"keep": True})
+    (kept,) = topics() - before
+    run(tmp_path, what)
+    until(lambda: topics() == {*before, kept})
+    with mock.patch("engine.run._leftovers.LIFETIME", 0):
+        run(tmp_path, what)
+    until(lambda: topics() == before)
+    assert records_of_runs(tmp_path) == []
 
 
 async def test_the_topic_of_a_killed_run_stops_counting(cluster: Cluster) -> None:
@@ -290,7 +306,8 @@ def test_the_workload_copies_an_existing_topic(cluster: Cluster, tmp_path: Path)
         usage(what, "absent")
     with pytest.raises(Refused, match="refuses the user or the password"):
         usage({**what, "connection": {**what["connection"], "password": "wrong"}})
-    run(tmp_path, what, "queue", client={"keep": True})
+    (kept := tmp_path / "kept").mkdir()
+    run(kept, what, "queue", client={"keep": True})
     assert not [name for name in containers(what)[1] if name.startswith("chaosboard.workload.")]
     assert_removed_by_next_run(
         tmp_path, what, lambda: asyncio.run(kafka.topics(cluster)), "queue", client=found.options

@@ -23,7 +23,7 @@ from tests.engine.journeys.test_effects import FOUND, LISTED, read
 from tests.support.databases.logins import service
 from tests.support.databases.mongodb import PASSWORD, secured
 from tests.support.harness.deadline import DEADLINE, until
-from tests.support.runs.leftovers import assert_removed_by_next_run, usage
+from tests.support.runs.leftovers import assert_only_marked_data_expires, assert_removed_by_next_run, usage
 from tests.support.runs.sessions import call, prepared
 
 pytestmark = pytest.mark.systems
@@ -161,3 +161,14 @@ def test_the_usage_needs_the_login_and_the_next_run_removes_a_collection(
     assert found.words == "`journal: true`, as the URL says, and the server's default write concern, `w: 1`"
     assert usage(server.service()).volatile is Volatile.NONE
     assert_removed_by_next_run(tmp_path, what, server.root.shop.list_collection_names, client=found.options)
+
+
+def test_only_old_collections_with_the_mark_are_dropped(server: Server) -> None:
+    shop = server.root.shop
+
+    def imitate(name: str) -> None:
+        shop.chaosboard_20260115_results.insert_one({})
+        shop.create_collection(f"{name}copy", **shop[name].options())
+
+    what = server.service(database="shop", user="old")
+    assert_only_marked_data_expires(what, shop.list_collection_names, imitate)

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import httpx
 import pytest
@@ -33,7 +34,12 @@ from tests.support.harness.deadline import DEADLINE, until
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs import operations
 from tests.support.runs.copies import copies, gone, leader_of_data
-from tests.support.runs.leftovers import assert_removed_by_next_run, containers, usage
+from tests.support.runs.leftovers import (
+    assert_only_marked_data_expires,
+    assert_removed_by_next_run,
+    containers,
+    usage,
+)
 from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
@@ -249,3 +255,12 @@ def test_the_usage_is_that_of_an_existing_index(cluster: Cluster, own: httpx.Cli
     with pytest.raises(BadInput, match="It has orders"):
         usage(what, "order")
     assert_removed_by_next_run(tmp_path, what, lambda: indexes(own), client=found.options)
+
+
+def test_only_old_indexes_with_their_own_mark_are_deleted(cluster: Cluster, own: httpx.Client) -> None:
+    def imitate(index: str) -> None:
+        own.put("/chaosboard-results").raise_for_status()
+        own.put(f"/{index}-copy", json=own.get(f"/{index}/_mapping").json()[index]).raise_for_status()
+
+    with mock.patch("engine.clients.opensearch.SETTLE_TIMEOUT", DEADLINE):
+        assert_only_marked_data_expires(cluster.document(), lambda: indexes(own), imitate)

@@ -39,7 +39,13 @@ from tests.support.databases.mysql import sql
 from tests.support.databases.systems import running
 from tests.support.harness.deadline import DEADLINE, until, until_async
 from tests.support.runs.copies import persisted
-from tests.support.runs.leftovers import assert_removed_by_next_run, containers, run, usage
+from tests.support.runs.leftovers import (
+    assert_only_marked_data_expires,
+    assert_removed_by_next_run,
+    containers,
+    run,
+    usage,
+)
 from tests.support.runs.run_processes import target
 from tests.support.runs.sessions import prepared
 
@@ -261,6 +267,28 @@ def test_postgres_is_used_with_its_own_defaults_and_the_settings_of_the_url(
     assert (found.options["isolation"], found.volatile) == ("read-committed", Volatile.UNREPLICATED)
     query = "SELECT array_agg(tablename::text) FROM pg_tables WHERE schemaname = 'app'"
     assert_removed_by_next_run(tmp_path, what, lambda: pair.ask(leader, query) or (), client=found.options)
+
+
+@pytest.mark.systems
+def test_postgres_drops_only_old_tables_with_the_mark(pair: postgres.Pair) -> None:
+    leader = pair.roles()[0]
+
+    def imitate(table: str) -> None:
+        comment = pair.ask(leader, f"SELECT obj_description('{table}'::regclass, 'pg_class')")
+        pair.order(
+            leader,
+            "CREATE TABLE chaosboard_20260115_results (id int)",
+            f"CREATE TABLE {table}copy (LIKE {table})",
+            f"COMMENT ON TABLE {table}copy IS '{comment}'",
+        )
+
+    def tables() -> Any:
+        query = "SELECT array_agg(tablename::text) FROM pg_tables WHERE tablename LIKE 'chaosboard%'"
+        return pair.ask(leader, query) or ()
+
+    before = set(tables())
+    assert_only_marked_data_expires(pair.target.to_dict(), tables, imitate)
+    pair.order(leader, *(f"DROP TABLE {table}" for table in set(tables()) - before))
 
 
 @pytest.fixture(scope="module")

@@ -10,11 +10,12 @@ from typing import Any
 from unittest import mock
 
 from engine import state
-from engine.clients import _usage
+from engine.clients import LIFETIME, _usage
 from engine.clients._usage import asking, nats, rabbitmq, redis
 from engine.run import _leftovers, load_generator
 from engine.target import Target
 from tests.support.harness.deadline import DEADLINE, until, until_async
+from tests.support.runs.sessions import prepared
 
 
 @contextmanager
@@ -79,3 +80,28 @@ def assert_removed_by_next_run(
     run(folder, service, name, **params)
     assert records(folder) == []
     until(lambda: set(stored()) == before)
+
+
+def assert_only_marked_data_expires(
+    service: Any, stored: Callable[[], Collection[str]], imitate: Callable[[str], object]
+) -> None:
+    """Without any record, a run removes the data of one that died a day ago, and nothing else.
+
+    `imitate` gets the name of that data, and creates two objects of a user: one with such a name, and a copy.
+    """
+
+    async def work() -> None:
+        before = set(stored())
+        with mock.patch("time.time", return_value=time.time() - LIFETIME - 60):
+            await prepared(service)
+        expired = set(stored()) - before
+        imitate(min(expired))
+        under_way = await prepared(service)
+        others = set(stored())
+        assert others.isdisjoint(expired)
+        await (await prepared(service)).remove()
+        assert set(stored()) == others
+        await under_way.remove()
+        assert len(set(stored()) - before) == 2
+
+    asyncio.run(work())
