@@ -22,6 +22,7 @@ from engine.verdict import Verdict
 MAX_MARKDOWN = 60_000  # characters; a comment on GitHub takes 65,536
 MAX_EXPLAINED = 4  # findings with their cause and their fix in a short result
 MAX_REASONS = 3  # for what a complete assessment has not tested, in a short result
+_LEFT_BEHIND = "Left behind"
 
 
 def as_json(report: Report) -> str:
@@ -118,7 +119,10 @@ def _conditions(report: Report) -> list[str]:
 
 
 def _with_verdict(lines: Sequence[str], report: Report) -> str:
-    return "\n".join(map(one_line, [*lines, words.verdict_line(report.verdict, report.headline)])) + "\n"
+    """What is left behind stands just before the verdict, where a long report can't hide it."""
+    left = [line for each in report.left_behind for line in (f"  {each.text}", f"    {each.remedy}")]
+    verdict = words.verdict_line(report.verdict, report.headline)
+    return "\n".join(map(one_line, [*lines, *([_LEFT_BEHIND, *left] if left else []), verdict])) + "\n"
 
 
 def _undecided_and_fixed(report: Report) -> list[tuple[str, list[str]]]:
@@ -279,12 +283,14 @@ def markdown(report: Report) -> str:
     ]
     fixed = [[f"`{f.kind}`", plain(_place(f.service, f.dependency))] for f in report.fixed]
     doubts = [[f"`{f.kind}`", plain(f.text)] for f in report.unconfirmed]
+    left = [f"- {with_code(f'{each.text} {each.remedy}')}" for each in report.left_behind]
     whole = "\n".join(
         [
             f"## Assessment of {plain(report.entry)}: {words.shown(report.verdict)}",
             "",
             report.headline,
             *(line for condition in _conditions(report) for line in ("", plain(condition))),
+            *section(_LEFT_BEHIND, left),
             *section("Failures", _failures(report)),
             *section("Defects", _findings(report.defects)),
             *risks,
@@ -336,7 +342,8 @@ def _markdown_cell(cell: Cell | None, report: Report) -> str:
 
 
 def junit(report: Report) -> str:
-    """A finding is a failure, unless the baseline or `fail_on` lets it pass. Then it is skipped, as is what was not tested.
+    """A finding is a failure, unless the baseline or `fail_on` lets it pass. Then it is skipped, as is what was not tested
+    or is left behind.
 
     Each tested call without a finding passes. An incomplete assessment is an error, because it is no pass.
     """
@@ -361,6 +368,8 @@ def junit(report: Report) -> str:
             case(report.entry, row.failure, "system-out", [store_words.line(row, cells)])
     for place, why in _gaps(report.not_tested):
         case(place, f"not tested: {words.shorten(why, 80)}", "skipped", [why])
+    for left in report.left_behind:
+        case(left.service, f"left behind: {left.kind} {left.state}", "skipped", [left.text, left.remedy])
     if report.verdict is Verdict.UNKNOWN:
         case(report.entry, "assessment", "error", [report.headline], report.verdict.value)
     elif report.verdict is Verdict.HELD:

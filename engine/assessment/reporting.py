@@ -3,7 +3,16 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from engine.assessment import _checking, _evidence, _wording, matrix, observations, reading, rules
+from engine.assessment import (
+    _checking,
+    _evidence,
+    _left_behind,
+    _wording,
+    matrix,
+    observations,
+    reading,
+    rules,
+)
 from engine.assessment._call_question import continuing
 from engine.assessment._cluster import table as store_table
 from engine.assessment._coverage import building, kind_states
@@ -43,6 +52,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
             budget=plan.budget,
             clean_runs=clean_runs.of(every.checks),
             store=store_table.of(plan, record, coverage, findings),
+            left_behind=_left_behind.after([one.result for one in tries]),
         )
     )
 

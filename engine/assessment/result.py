@@ -311,6 +311,18 @@ class Arrow(JsonObject):
 
 
 @dataclass(frozen=True)
+class LeftBehind(JsonObject):
+    """Nodes of one service that did not work after the last run, or test data that is still there."""
+
+    kind: Annotated[str, "node or data"]
+    service: str
+    state: Annotated[str, "as in a run's `nodes_at_end` or `test_data`"]
+    names: Annotated[tuple[str, ...], "of the nodes or the data"] = ()
+    text: Annotated[str, "one sentence"] = ""
+    remedy: Annotated[str, "with commands in backticks"] = ""
+
+
+@dataclass(frozen=True)
 class Report(JsonObject):
     """What the runs of an assessment have shown so far."""
 
@@ -345,6 +357,7 @@ class Report(JsonObject):
     budget: Annotated[float | None, "with --changed: the seconds planned for unchanged calls, at most"] = None
     clean_runs: Annotated[tuple[CleanRun, ...], "a finding with a `situation` needs enough of these"] = ()
     store: Annotated[StoreReport | None, "null unless the entry service is a store or a cluster"] = None
+    left_behind: Annotated[tuple[LeftBehind, ...], "what a person must still put right; nodes first"] = ()
 
     @property
     def coverage(self) -> str:

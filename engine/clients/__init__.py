@@ -13,6 +13,7 @@ from typing import ClassVar, Self
 
 from engine import credentials
 from engine.calls import COUNTER, Answer, Call, DataSpec, Place
+from engine.clients._places import DataPlace
 from engine.json_object import Json
 from engine.parameters import parameters
 from engine.registry import Registry
@@ -163,6 +164,10 @@ class Dataset(ABC):
     async def _remove_abandoned(self, operations: int) -> None:
         """As `remove`, without `prepare`: another process wrote the data, in at most so many `operations`."""
         await self.remove()
+
+    def _where(self) -> DataPlace:
+        """Tells a person where the data is, in case it stays behind."""
+        return DataPlace(f"the keys that begin with `{self.use.prefix}`")
 
 
 @dataclass(frozen=True)

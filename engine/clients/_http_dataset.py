@@ -12,6 +12,7 @@ from typing import Any
 from engine.calls import Answer, Call, Place
 from engine.clients import Behind, Dataset, Failed, Session, Unknown, Unsupported
 from engine.clients._http_operations import Keys, Mismatch, Operations, for_each
+from engine.clients._places import DataPlace
 from engine.target import Node
 from engine.target._http import DataRequests, roles
 from engine.wire import WireError
@@ -78,6 +79,9 @@ class HttpDataset(Dataset):
         if str(MARKER) not in map(str, shown):
             raise Behind("it does not show the latest write yet")
         return _Session(self, [Operations(own.node, local, self.keys)], Place(1, 0, "pinned"), last=True)
+
+    def _where(self) -> DataPlace:
+        return DataPlace(f"the keys that begin with `{self.keys.key('')}`")
 
     async def remove(self) -> None:
         if not self.requests.remove:

@@ -16,6 +16,7 @@ from engine.calls import Answer, Call, DataSpec
 from engine.clients import EVERYTHING, Client, Dataset, Failed, Session, _marks
 from engine.clients._following import looks_for_successor
 from engine.clients._leadership import Answers, Claim, Leadership, claimants
+from engine.clients._places import DataPlace
 from engine.clients._sql_connections import (
     Connection,
     Connections,
@@ -157,6 +158,10 @@ class SqlDataset(Dataset):
                 await at_node(self.finder, name, self.replicas.await_backlog, current=True)
                 writable.append(name)
         self.group = writable if len(writable) > 1 else []
+
+    def _where(self) -> DataPlace:
+        name = self.tables.name
+        return DataPlace(f"the tables `{name}` and `{name}_q`", f"DROP TABLE IF EXISTS {name}, {name}_q")
 
     async def remove(self) -> None:
         """Drops the tables at every primary, since a deposed one has them too."""

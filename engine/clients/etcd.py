@@ -1,5 +1,6 @@
 import asyncio
 import math
+import shlex
 from base64 import b64decode, b64encode
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -21,6 +22,7 @@ from engine.clients import (
     Unsupported,
 )
 from engine.clients._over_http import HttpSession
+from engine.clients._places import DataPlace
 from engine.json_object import Json
 from engine.target import Target
 from engine.target.clients import etcd_client
@@ -97,6 +99,9 @@ class _Dataset(Dataset):
         self.lease = str((await self._ask_any("/v3/lease/grant", {"TTL": LIFETIME}))["ID"])
         for key, value in self.use.given.items():
             await self._ask_any("/v3/kv/put", self.put(key, value))
+
+    def _where(self) -> DataPlace:
+        return super()._where()._replace(command=shlex.join(["etcdctl", "del", "--prefix", self.prefix]))
 
     async def remove(self) -> None:
         await self._ask_any("/v3/kv/deleterange", self.all_keys())

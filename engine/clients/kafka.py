@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 from engine.calls import Answer, Call, DataSpec
 from engine.clients import LIFETIME, Client, Dataset, Failed, Gone, Session, Unknown
 from engine.clients._kafka_replicas import Replicas
+from engine.clients._places import DataPlace
 from engine.parameters import param
 from engine.target import Target
 from engine.target.client_options.kafka import kafka_cluster
@@ -99,6 +100,11 @@ class _Dataset(Dataset):
 
     async def prepare(self) -> None:
         await self._administer(self._create)
+
+    def _where(self) -> DataPlace:
+        address = self.target.nodes[0].address
+        command = f"kafka-topics.sh --bootstrap-server {address} --delete --topic {self.topic}"
+        return DataPlace(f"the topic `{self.topic}`", command)
 
     async def remove(self) -> None:
         if not self.kept:

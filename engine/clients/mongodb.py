@@ -10,6 +10,7 @@ from engine.clients import EVERYTHING, Client, Dataset, Failed, Gone, Session, _
 from engine.clients._following import looks_for_successor
 from engine.clients._mongodb_members import Members
 from engine.clients._mongodb_operations import OPERATIONS, Documents, Operation
+from engine.clients._places import DataPlace
 from engine.errors import BadInput, Refused
 from engine.json_object import Json
 from engine.parameters import build, dump, param
@@ -148,6 +149,10 @@ class _Dataset(Dataset):
     async def prepare(self) -> None:
         async with self.session(next(self.attempts)) as session:
             await session.perform(self._create)
+
+    def _where(self) -> DataPlace:
+        database, name = self.documents.database, self.documents.name
+        return DataPlace(f"the collection `{name}`", f"db.getSiblingDB({database!r}).{name}.drop()")
 
     async def remove(self) -> None:
         async with self.session(next(self.attempts)) as session:

@@ -20,6 +20,7 @@ from engine.clients import (
     first_line,
 )
 from engine.clients._nats_stream import Stream, server_name
+from engine.clients._places import DataPlace
 from engine.parameters import param
 from engine.target import Node, Target
 from engine.target.client_options import nats_options
@@ -118,6 +119,9 @@ class _Dataset(Dataset):
             await context.create_key_value(config)
 
         await self._administer(create)
+
+    def _where(self) -> DataPlace:
+        return DataPlace(f"the bucket `{self.bucket}`", f"nats kv del {self.bucket}")
 
     async def remove(self) -> None:
         from nats.js.errors import NotFoundError

@@ -10,6 +10,7 @@ from engine.calls import Answer, Call, DataSpec, Place
 from engine.clients import LIFETIME, Client, Dataset, Failed, Session, Unknown, Unsupported, outcome
 from engine.clients._opensearch_copies import Routing, refuse_segment_replication
 from engine.clients._opensearch_reading import FIELD, NO_INDEX, PAGE, read_all, read_copies
+from engine.clients._places import DataPlace
 from engine.json_object import Json
 from engine.parameters import param
 from engine.target import Node, Target
@@ -128,6 +129,9 @@ class _Dataset(Dataset):
             await self._at_next_node(self._add_alias, self._began + SETTLE_TIMEOUT - time.monotonic())
         with suppress(Failed, Unknown):  # a replica that has no node never starts, and the run shows that
             await self._at_next_node(self._settle, self._began + SETTLE_TIMEOUT - time.monotonic())
+
+    def _where(self) -> DataPlace:
+        return DataPlace(f"the index `{self.index}`", f"DELETE /{self.index}")
 
     async def remove(self) -> None:
         if not self.kept:

@@ -1,4 +1,5 @@
 import asyncio
+import shlex
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -7,6 +8,7 @@ from typing import Any, ClassVar
 
 from engine.calls import Answer, Call, DataSpec
 from engine.clients import LIFETIME, Client, Dataset, Failed, Gone, Session, Unknown, Unsupported
+from engine.clients._places import DataPlace
 from engine.clients._single_connection import SingleConnection
 from engine.parameters import param
 from engine.target import Node, Target
@@ -90,6 +92,11 @@ class _Dataset(Dataset):
 
     async def prepare(self) -> None:
         await self._administer(_Session.declare)
+
+    def _where(self) -> DataPlace:
+        vhost = self.target.connection.database or "/"
+        command = shlex.join(["rabbitmqctl", "delete_queue", "--vhost", vhost, self.queue])
+        return DataPlace(f"the queue `{self.queue}`", command)
 
     async def remove(self) -> None:
         await self._administer(_Session.delete)

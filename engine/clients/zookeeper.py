@@ -7,6 +7,7 @@ import orjson
 
 from engine.calls import BUSY, MISMATCH, NOT_HOLDER, Answer, Call, DataSpec, Place
 from engine.clients import Client, Dataset, Failed, Gone, Unknown, first_line
+from engine.clients._places import DataPlace
 from engine.clients._single_connection import SingleConnection
 from engine.target import Node, Target
 from engine.target.client_options import zookeeper_options
@@ -51,6 +52,9 @@ class _Dataset(Dataset):
     async def prepare(self) -> None:
         async with self.session(next(self.attempts)) as session:
             await session.ask(lambda client: client.ensure_path_async(self.root))
+
+    def _where(self) -> DataPlace:
+        return DataPlace(f"the znode `{self.root}`", f"deleteall {self.root}")
 
     async def remove(self) -> None:
         async with self.session(next(self.attempts)) as session:

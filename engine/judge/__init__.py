@@ -15,6 +15,7 @@ from engine.json_object import Json
 from engine.judge import (
     _call_table,
     _cluster,
+    _end_state,
     _ended_by_restart,
     _locks,
     _open_work,
@@ -80,6 +81,8 @@ def judge(directory: Path, *, ending: str = "finished", reason: str = "") -> Res
     seen = judged(run, doubts)
     if seen.verdict is Verdict.HELD and (gap := hidden_failure(run, lambda worst: judged(worst, Doubts()))):
         seen = replace(judged(run, doubts, gap), doubt=doubts.reason)
+    at_end = _end_state.nodes(run, ending, seen.measurements.get("exits", ()), seen.failed_starts)
+    seen = replace(seen, nodes_at_end=at_end, test_data=_end_state.workload_data(run))
     with wording("the timeline"):
         seen = replace(seen, timeline=_timeline.from_recording(run, cluster, operations))
     return seen

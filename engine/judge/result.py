@@ -11,6 +11,7 @@ from engine.faults import named as named_fault
 from engine.json_object import JsonObject, markdown
 from engine.judge import _stored_sentences
 from engine.judge._call_table.traced_calls import CallArrow, TracedCall
+from engine.judge._end_result import NodeAtEnd, WorkloadData
 from engine.judge._lock_result import Locks
 from engine.judge.call_result import CallsUnderFault
 from engine.judge.cluster_result import Cluster
@@ -560,6 +561,8 @@ class Result(JsonObject):
         tuple[str, ...], "of a run without faults: the services with a node whose process was gone at the end"
     ] = ()
     locks: Annotated[Locks | None, "null unless the workload is `lock`"] = None
+    nodes_at_end: Annotated[tuple[NodeAtEnd, ...], "without those whose state is unknown"] = ()
+    test_data: Annotated[WorkloadData | None, "null if no workload has written any"] = None
 
     @property
     def user_recovery(self) -> Recovery:

@@ -8,6 +8,7 @@ import json
 import os
 import re
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -64,6 +65,10 @@ class Leftovers:
         self._file: IO[str] | None = None
         self._operations = 0
 
+    @property
+    def has_record(self) -> bool:
+        return self._file is not None
+
     def begin(self) -> None:
         """To be called before the first write."""
         if self._is_removable:
@@ -90,11 +95,14 @@ class Leftovers:
             self._file.close()
             self._file = None
 
-    async def remove_earlier(self) -> None:
+    async def remove_earlier(self, removed: Callable[[Dataset], None]) -> None:
+        """Calls `removed` with each dataset that is gone."""
         for path, record in self._abandoned()[:MAX_RECORDS]:
             with suppress(Exception):  # the record stays for the next run, and this run must not fail
+                dataset = self._reopen(record)
                 async with asyncio.timeout(TIMEOUT):
-                    await _remove(self._reopen(record), record["operations"])
+                    await _remove(dataset, record["operations"])
+                removed(dataset)
                 path.unlink()
 
     def _abandoned(self) -> list[tuple[Path, Record]]:

@@ -68,6 +68,10 @@ class DatasetState(TypedDict, total=False):
     leader_options: dict[str, str]  # see `Dataset.leader_options`
     gone: str  # what held the data and no longer exists, such as `table`
     replicas: list[ReplicaState]
+    name: str  # with `command`, a `DataPlace`. Both are missing until the service may have any data
+    command: str
+    has_record: bool  # by which a later run would remove the data
+    removed_earlier: list[str]  # the names of earlier runs' data that this run has removed
     removed: bool  # `Dataset.remove` succeeded
     kept: str  # why it left the data all the same
     left: str  # its error
@@ -159,10 +163,10 @@ class LoadGenerator:
             self._leftovers.begin()
         removal = None
         try:
-            if error := await _persist(self.dataset.prepare, PREPARE_TIMEOUT):
+            if error := await _persist(self._prepare, PREPARE_TIMEOUT):
                 raise EngineError(f"Setup of the workload fails: {error.rstrip('.')}.", REMEDY)
             if self._leftovers:  # only now: the setup refuses a service in which a write could do harm
-                removal = asyncio.create_task(self._leftovers.remove_earlier())
+                removal = asyncio.create_task(self._leftovers.remove_earlier(self._note_removed_earlier))
             await self._work(ending)
             if removal and ending.result() == "stop":
                 await asyncio.wait([removal], timeout=LEFTOVERS_TIMEOUT)
@@ -172,10 +176,27 @@ class LoadGenerator:
             if self._leftovers:
                 self._leftovers.close()
 
+    async def _prepare(self) -> None:
+        """Notes where the data is, also if it is unknown whether the setup has created any."""
+        try:
+            await self.dataset.prepare()
+        except Unknown:
+            self._note_place()
+            raise
+        self._note_place()
+
+    def _note_place(self) -> None:
+        name, command = self.dataset._where()
+        has_record = bool(self._leftovers and self._leftovers.has_record)
+        self._note({"name": name, "command": command, "has_record": has_record})
+
+    def _note_removed_earlier(self, dataset: Dataset) -> None:
+        self._note({"removed_earlier": [*self._state.get("removed_earlier", ()), dataset._where().name]})
+
     async def _work(self, ending: "asyncio.Future[Any]") -> None:
         if error := await self._try_out():
             self.history.close()
-            await _persist(self._remove, REMOVE_TIMEOUT)
+            await self._clean_up(REMOVE_TIMEOUT)
             raise EngineError(f"{error.rstrip('.')}.", REMEDY)
         if len(self.dataset.target.nodes) > 1:
             await _persist(self._note_serving, SERVING_TIMEOUT)
@@ -209,7 +230,9 @@ class LoadGenerator:
         await asyncio.gather(*workers)
         self.flush()
         await self._check_data()
-        patience = REMOVE_TIMEOUT if "unread" in self._state else PREPARE_TIMEOUT
+        await self._clean_up(REMOVE_TIMEOUT if "unread" in self._state else PREPARE_TIMEOUT)
+
+    async def _clean_up(self, patience: float) -> None:
         if error := await _persist(self._remove, patience):
             self._note({"left": error})
         else:

@@ -11,9 +11,10 @@ TABLE: Table = {
     **result_fields.TABLE,
     result.Report: Fields(
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
-        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store",
+        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store left_behind",
         signed_in="calls coverage_table",
     ),
+    result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),
     result.Finding: Fields(
         "kind service dependency journey text run key step fault question affected fix harm "
         "severity chart journeys runs marks covers new effect fault_duration class evidence "

@@ -5,6 +5,7 @@ from engine import target, verdict
 from engine.journeys import recorded
 from engine.judge import call_result, cluster_result, journey_result, result, setting_result, timeline_result
 from engine.judge._call_table import traced_calls
+from engine.judge._end_result import NodeAtEnd, WorkloadData
 from engine.judge._lock_result import LockPeriod, Locks
 
 # Collectors may record any text. Shared links get the numbers of each row, and these texts.
@@ -18,8 +19,8 @@ TABLE: Table = {
         "split_brain convergence load versions operations checks expectations clean clean_text "
         "evidence probes causes started journeys health_only calls measurements own_load impact "
         "open_work not_running users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
-        "service_recovery_time outage_end_text alerting cluster timeline settings locks",
-        signed_in="load_output traced_calls",
+        "service_recovery_time outage_end_text alerting cluster timeline settings locks nodes_at_end",
+        signed_in="load_output traced_calls test_data",
     ),
     result.OpenWork: Fields("fault journey has_requests waiting in_progress"),
     result.Phase: Fields("name start end"),
@@ -132,6 +133,8 @@ TABLE: Table = {
     ),
     result.FailedStart: Fields("service text", visible="node"),
     result.Stopped: Fields("service crashed text", visible="nodes"),
+    NodeAtEnd: Fields("service state had_worked", visible="node"),
+    WorkloadData: Fields(signed_in="name state command has_record removed_earlier"),
     result.Alerting: Fields("alerts fired_after resolved_after is_silent_outage sent_after has_unrelated"),
     result.Alert: Fields(
         "name fired_at resolved_at muted expected delivery delivery_at",

@@ -127,6 +127,8 @@ def sarif(report: Report, checkout: Checkout | None = None) -> str:
 def _gaps(report: Report) -> Iterator[str]:
     if not report.complete:
         yield INCOMPLETE
+    for left in report.left_behind:
+        yield f"{left.text} {left.remedy}"
     for gap in report.not_tested:
         subject = ", ".join(filter(None, dict.fromkeys([gap.service, gap.dependency, gap.question])))
         yield f"Not tested ({subject}): {gap.reason} {gap.remedy}".rstrip()

@@ -1,6 +1,7 @@
 """Guard rails, approvals, roles and teams hold for an assessment as for a run."""
 
 import json
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -21,10 +22,11 @@ from apps.runs.models import Approval, Run
 from apps.targets.models import Environment, Target
 from engine.assessment import Options, Plan
 from engine.errors import Refused
+from engine.judge._end_result import NodeAtEnd
 from engine.judge.result import Result
 from tests.apps.assessments.conftest import client_of, let_pass
 from tests.support.rows import factories
-from tests.support.rows.stored_assessments import BROKEN, CACHE_DOWN, HARD, perform
+from tests.support.rows.stored_assessments import BROKEN, CACHE_DOWN, HARD, end, perform, result_of
 
 pytestmark = pytest.mark.systems
 
@@ -224,3 +226,12 @@ def test_a_finding_hides_the_health_page_of_another_team(shop: Target, blue: Tea
     Finding.objects.update(data={**row.data, "text": "GET /inner of cache stayed healthy."})
     said = client_of(eva).get("/api/v1/findings").text
     assert ("stayed healthy" in said, "/inner" in said) == (True, False)
+
+
+def test_a_node_that_is_left_down_is_hidden_if_it_is_of_another_team(shop: Target, blue: Team) -> None:
+    eva, assessment = factories.user("eva", None), services.begin(shop, CACHE_DOWN, by="root")
+    teams.set_role(eva, Role.VIEWER, blue)
+    while run := services.current_run(assessment):
+        end(run, replace(result_of(run, {}), nodes_at_end=(NodeAtEnd("cache", "inner-7", "down"),)))
+    page = client_of(eva).get(assessment.get_absolute_url()).text
+    assert ("did not work at the end" in page, "inner-7" in page) == (True, False)

@@ -6,10 +6,13 @@ import pytest
 
 from apps.assessments import services
 from apps.assessments.models import Assessment, Finding
+from apps.runs import transitions
 from apps.schedules.models import Schedule
 from apps.schedules.services import save_schedule
 from apps.targets.models import Target
 from engine.assessment import Options, Plan
+from engine.judge._end_result import NodeAtEnd, WorkloadData
+from engine.judge.result import Result
 from tests.apps.assessments.test_schedules import fire
 from tests.support.records import evidence, stores
 from tests.support.rows import factories
@@ -131,3 +134,20 @@ def test_the_lock_test_is_planned_only_if_the_page_or_the_api_asks_for_it(admin_
     assert admin_client.get(page, {"locks": "on"}).context["options"].locks
     assert "lock-partition" not in admin_client.get(api).text
     assert "lock-partition" in admin_client.get(api, {"locks": "true"}).text
+
+
+@pytest.mark.slow
+def test_a_stopped_assessment_says_what_it_has_left_behind(orders, admin_client):
+    assessment = perform(services.begin(orders, Options(allow_data_loss=True), by="ada"), runs=1)
+    run = transitions.claim(services.current_run(assessment).pk)
+    services.stop(assessment, "ada")
+    data = WorkloadData("the table `t1`", "left", "DROP TABLE t1")
+    nodes = (NodeAtEnd("orders", "<n2>", "down"),)
+    transitions.finish(
+        run, Result(ending="aborted", target="orders", nodes_at_end=nodes, test_data=data).to_dict()
+    )
+    services.tick()
+    page = admin_client.get(assessment.get_absolute_url()).text
+    assert "&lt;n2&gt; of orders was down at the end." in page
+    assert "the table <code>t1</code>.</b> Remove it with <code>DROP TABLE t1</code>." in page
+    assert "`DROP TABLE t1`" in admin_client.get(f"/assessments/{assessment.pk}/report/markdown").text

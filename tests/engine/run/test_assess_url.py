@@ -1,6 +1,7 @@
 """`chaosboard assess URL` on real servers, which are started without the lab."""
 
 import json
+import signal
 import subprocess
 import sys
 from contextlib import ExitStack, suppress
@@ -8,7 +9,7 @@ from contextlib import ExitStack, suppress
 import pytest
 import redis
 
-from engine import ROOT
+from engine import ROOT, events
 from tests.support.databases.valkey import Server
 from tests.support.harness.deadline import until
 from tests.support.runs.wardens import end_warden
@@ -76,7 +77,7 @@ def test_without_consent_the_data_stays_and_with_it_a_restart_shows_the_loss(ser
     status, said = assess(tmp_path, url, "--json", str(out), answer="y\n")
     rows = {row["question"]: row for row in json.loads(out.read_text())["store"]["rows"]}
     assert [name for name, row in rows.items() if row["run"]] == ["no-failure", "follower-crash"], said
-    assert (status, rows["follower-crash"]["lost"]) == (0, 0), said
+    assert (status, rows["follower-crash"]["lost"], "Left behind" in said) == (0, 0, False), said
     assert [{*client.keys()} - {b"chaosboard:probe"} for client in clients] == [
         {b"order"}
     ] * 2  # that expires
@@ -87,3 +88,27 @@ def test_without_consent_the_data_stays_and_with_it_a_restart_shows_the_loss(ser
     assert (status, finding["kind"], "appendonly yes" in finding["fix"]) == (1, "lost-writes", True), said
     assert clients[1].get("order") is None
     assert "--allow-data-loss" in assess(tmp_path, url, "--yes", "--verify", finding["key"])[1]
+
+
+def has_begun(file):
+    return any(event.data.get("phase") == "baseline" for event in events.read(file))
+
+
+@pytest.mark.timing
+def test_after_an_abort_it_names_the_node_that_is_down_and_the_data_in_it(servers, tmp_path):
+    primary, clients = servers
+    state, out = tmp_path / "state", tmp_path / "report.json"
+    words = "--yes", "--only", "no-failure", "--state", str(state), "--json", str(out)
+    command = [sys.executable, "-m", "engine", "assess", f"redis://127.0.0.1:{primary.port}", *words]
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as assessment:
+        until(lambda: any(map(has_begun, state.glob("runs/*/events.jsonl"))))
+        key = min(clients[0].keys("chaosboard/*")).decode()
+        primary.kill()
+        assessment.send_signal(signal.SIGINT)
+        said = assessment.communicate(timeout=300)[0]
+    node, data = json.loads(out.read_text())["left_behind"]
+    assert (node["kind"], node["state"], len(node["names"]), data["state"]) == ("node", "down", 1, "left"), (
+        said
+    )
+    assert key.startswith(data["names"][0].split("`")[1])
+    assert all(left[part] in said for left in (node, data) for part in ("text", "remedy")), said

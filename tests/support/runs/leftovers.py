@@ -79,6 +79,8 @@ def assert_removed_by_next_run(
     until(lambda: int(time.time()) > state.read(record)["began"])
     run(folder, service, name, **params)
     assert records(folder) == []
+    *_, died, later = (state.read(path) for path in sorted(folder.glob("run-*/dataset.json")))
+    assert later["removed_earlier"] == [died["name"]]
     until(lambda: set(stored()) == before)
 
 
