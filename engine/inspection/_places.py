@@ -13,6 +13,7 @@ from engine.errors import EngineError
 from engine.host import host_names, listening, networks, processes
 from engine.host._sockets import address_owners, call_record, socket_owners
 from engine.host.listening import EVERYWHERE
+from engine.host.managers import patroni
 from engine.host.segments import packed
 from engine.inspection import _backends, _spring
 from engine.inspection.endpoint import Endpoint
@@ -182,6 +183,18 @@ class Places:
             if is_server(pid) and (addresses or not connect.port)
             else []
         )
+
+    def manager(self, pids: Sequence[int]) -> list[Endpoint]:
+        """Returns the API of the Patroni that runs a server. Only that tells which servers are one cluster."""
+        found = []
+        with suppress(EngineError, OSError, psutil.Error):
+            for pid in patroni.processes_of(pids) if pids else ():
+                own = (
+                    e for e in self._record.listeners if e.port and pid in e.pids and e.network == self._own
+                )
+                if addresses := [listening.reached(each.host, each.port) for each in own]:
+                    found += of_processes.of_server(pid, addresses)
+        return found
 
     def worker(self, pid: int) -> list[Endpoint]:
         """Returns the worker that the process belongs to; nothing for a server or a tool."""

@@ -91,6 +91,13 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
             return {"document": {**one.document(), "depends_on": []}, "about": one.about}
         return {"key": keys[name]} if name in keys else {"document": _without_driver(name)}
 
+    def exists(name: str) -> bool:
+        """A service may have been deleted or renamed while its calls were watched."""
+        try:
+            return name in found or name in keys or bool(split_address(name))
+        except ValueError:
+            return False
+
     now = time.time()
     new = [
         {
@@ -102,6 +109,7 @@ def store(target: Target, learnt: call_learning.Learnt) -> None:
             "at": now,
         }
         for d in learnt.dependencies
+        if exists(d.caller) and exists(d.name)
     ]
     rows = Target.objects.filter(pk=target.pk)
     stored = rows.select_for_update().values_list("seen_calls", flat=True).first() or {}

@@ -8,6 +8,7 @@ learnt = learn(watch)
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, replace
+from itertools import product
 from typing import NamedTuple
 
 from engine.errors import Refused
@@ -18,7 +19,7 @@ from engine.inspection import discovery
 from engine.inspection._dependencies.call_map import CallMap, Party, family_of
 from engine.inspection.discovery import Discovered
 from engine.probes._checks import advertised_addresses
-from engine.target import Target
+from engine.target import Target, split_address
 from engine.text import count, join
 
 NET_RAW = 13  # the capability
@@ -96,17 +97,20 @@ def learn(watch: Watch, *, ask: bool = True) -> Learnt:
     """
     record, listed = watch.record or call_record.Record(), _listed(watch)
     calls = CallMap(record, listed, watch.others, _advertised(listed) if record.connects else {})
-    found = _discovered(calls.parties, {each.name for each in (watch.service, *watch.others)}, ask=ask)
+    found = _discovered(calls, {each.name for each in (watch.service, *watch.others)}, ask=ask)
 
     def name_of(party: Party) -> str:
-        return found[party].service.name if party in found else party.name
+        return found[party].service.name if party in found else party.name_or_address
 
     needs = {
         name_of(party): list(party.service.depends_on if party.service else ()) for party in calls.parties
     }
     dependencies: dict[tuple[str, str], Dependency] = {}
-    for call in sorted(calls.calls, key=lambda call: not call.over_socket):
+    parts = {party for party, one in found.items() if _is_part_of(party, one)}
+    for call in sorted(calls.calls, key=lambda call: (not call.over_socket, call.called in parts)):
         caller, name = name_of(call.caller), name_of(call.called)
+        if not (caller and name):  # a process without a port that is no service
+            continue
         is_listed = bool(call.caller.service and name in call.caller.service.depends_on)
         if (caller, name) not in dependencies and (is_listed or caller not in _behind(name, needs)):
             dependencies[caller, name] = Dependency(
@@ -149,20 +153,35 @@ def _behind(name: str, needs: dict[str, list[str]]) -> list[str]:
     return names
 
 
-def _discovered(parties: Sequence[Party], taken: set[str], *, ask: bool) -> dict[Party, Discovered]:
+def _discovered(calls: CallMap, taken: set[str], *, ask: bool) -> dict[Party, Discovered]:
     """Returns the new services under free names. Servers that were started alike are nodes of one."""
-    parties = [party for party in parties if ask or not party.is_guess]
+    parties = [party for party in calls.parties if ask or not party.is_guess]
     endpoints = [replace(e, calls=frozenset()) for party in parties for e in party.endpoints]
-    found = {}
+    called = {endpoint.key for endpoint in endpoints}
+    endpoints += [replace(e, calls=frozenset()) for e in calls.managers if e.key not in called]
+    found, services = {}, []
     for one in discovery.of_endpoints(endpoints, ask=ask):
         name = discovery.free_name(one.service.name, taken)
         taken.add(name)
+        services.append(one := replace(one, service=replace(one.service, name=name)))
         keys = {node.key for node in one.service.nodes}
         for party in parties:
             is_known = one.answers or one.missing or not party.is_guess
             if party not in found and is_known and not keys.isdisjoint(party.keys):
-                found[party] = replace(one, service=replace(one.service, name=name))
+                found[party] = one
+    for party, one in product(parties, services):
+        if party not in found and _is_part_of(party, one):
+            found[party] = one
     return found
+
+
+def _is_part_of(party: Party, one: Discovered) -> bool:
+    """Whether discovery counts the party's port among those of a service, as it does with Patroni's API."""
+    hosts = {node.host for node in one.service.nodes}
+    return any(
+        e.address and e.own_port in one.other_ports and split_address(e.address)[0] in hosts
+        for e in party.endpoints
+    )
 
 
 def _notes(watch: Watch, calls: CallMap) -> Iterator[str]:

@@ -46,6 +46,11 @@ class Party:
         return {Node("", e.address, "", *next(iter(e.driver.items()), ("", {}))).key for e in self.endpoints}
 
     @property
+    def name_or_address(self) -> str:
+        """A new server has only its address until discovery makes a service of it; "" if it has no port."""
+        return self.endpoints[0].address if self.endpoints else self.name
+
+    @property
     def kind(self) -> str:
         return self.service.kind if self.service else next((e.kind for e in self.endpoints), "")
 
@@ -104,6 +109,12 @@ class CallMap:
             p for p in self.parties if p.service and (p is self.parties[0] or p.service.depends_on)
         )
         return [party.name for party in applications if not party.pids]
+
+    @property
+    def managers(self) -> list[Endpoint]:
+        """The endpoints of the managers of new servers. The watch may have seen no call to them."""
+        servers = [party for party in self.parties if party.endpoints and party.endpoints[0].noun == "pid"]
+        return [endpoint for party in servers for endpoint in self._places.manager(party.pids)]
 
     @property
     def missed(self) -> int:

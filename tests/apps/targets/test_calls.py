@@ -108,3 +108,9 @@ def test_clearing_the_list_keeps_what_is_known_of_listed_calls(shop: Target, adm
     admin_client.post(reverse("targets:calls", args=[shop.pk]), {"clear": "yes"})
     shop.refresh_from_db()
     assert [call.called.name for call in seen_calls.calls(shop)] == ["ratings"]
+
+
+def test_calls_to_a_service_that_was_deleted_during_the_watch_are_left_out(shop: Target) -> None:
+    seen = (Dependency("shop", "gone", "127.0.0.1:2"), Dependency("shop", "10.0.0.7:25", "10.0.0.7:25"))
+    seen_calls.store(shop, Learnt(seen))
+    assert {call.address for call in calls.offers(shop)} & {"127.0.0.1:2", "10.0.0.7:25"} == {"10.0.0.7:25"}
