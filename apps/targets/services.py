@@ -170,8 +170,8 @@ def register(documents: Iterable[object], by: str = "") -> list[Target]:
     return saved
 
 
-def delete_target(target: Target) -> None:
-    """Raises Refused while the service has experiments or runs."""
+def refuse_while_targeted(target: Target) -> None:
+    """Raises Refused while experiments inject faults into the service."""
     experiments = list(target.experiments.listed().values_list("name", flat=True))
     if experiments:
         names = ", ".join(f"“{name}”" for name in experiments[:5])
@@ -181,6 +181,11 @@ def delete_target(target: Target) -> None:
             "Delete or change them first.",
         )
     _refuse_while_faulted(target)
+
+
+def delete_target(target: Target) -> None:
+    """Raises Refused while the service has experiments or runs."""
+    refuse_while_targeted(target)
     nodes = [node.to_engine() for node in target.nodes.all()]
     try:
         with transaction.atomic():

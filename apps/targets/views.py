@@ -4,7 +4,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
-from apps.targets import _backends, _grouped, _health, _ownership, discovery, node_map, services
+from apps.targets import _backends, _grouped, _health, _ownership, _uses, discovery, node_map, services
 from apps.targets.forms import TargetForm
 from apps.targets.models import Target
 from engine.errors import BadInput, EngineError, Refused
@@ -116,12 +116,15 @@ def check(request: HttpRequest, pk: int) -> HttpResponse:
 @page
 def delete(request: HttpRequest, pk: int) -> HttpResponse:
     target = get_object_or_404(_targets(), pk=pk)
-    if request.method != "POST":
-        return render(request, "targets/delete.html", {"target": target})
+    uses = _uses.of(target)
+    context: dict[str, object] = {"target": target, "uses": uses}
     try:
+        if request.method != "POST":
+            services.refuse_while_targeted(target)
+            return render(request, "targets/delete.html", context)
         services.delete_target(target)
     except Refused as error:
-        context = {"target": target, "refusal": str(error)}
-        return render(request, "targets/delete.html", context, status=409)
-    messages.success(request, f"{target.name} deleted.")
+        status = 409 if request.method == "POST" else 200
+        return render(request, "targets/delete.html", context | {"refusal": str(error)}, status=status)
+    messages.add_message(request, messages.WARNING if uses else messages.SUCCESS, uses.after_deleting(target))
     return redirect("targets:list")

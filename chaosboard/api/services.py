@@ -9,9 +9,10 @@ from ninja import Query, Router, Schema, Status
 from apps.journeys.models import Journey
 from apps.journeys.services import documents
 from apps.monitors import services as monitoring
-from apps.targets import services
+from apps.targets import _uses, services
 from apps.targets.models import Node, Target
 from chaosboard.api.answers import Listed, Page, body, request_schema
+from chaosboard.api.experiments import Message
 from chaosboard.api.lists import page_or_all
 from engine.drivers import selectors
 from engine.errors import BadInput, Problem
@@ -219,10 +220,16 @@ def update(request: HttpRequest, pk: int) -> Any:
     return _save(request, get_object_or_404(_all(), pk=pk))
 
 
-@router.delete("/{int:pk}", response={204: None}, summary="Delete a service that is not in use")
+@router.delete(
+    "/{int:pk}",
+    response={204: None, 200: Message},
+    summary="Delete a service; 200 names the experiments that still need it",
+)
 def delete(request: HttpRequest, pk: int) -> Any:
-    services.delete_target(get_object_or_404(_all(), pk=pk))
-    return Status(204, None)
+    target = get_object_or_404(_all(), pk=pk)
+    uses = _uses.of(target)
+    services.delete_target(target)
+    return Status(200, {"message": uses.after_deleting(target)}) if uses else Status(204, None)
 
 
 @router.post("/{int:pk}/check", response=ServiceCheck, summary="Test the connection, drivers and leader")

@@ -8,10 +8,10 @@ from django.views.decorators.http import require_http_methods
 from apps.accounts import visibility
 from apps.dashboard._demo import progress, removal
 from apps.dashboard._demo.services import BY, of_demo, state_directory
-from apps.experiments._demo import needs_stopped_demo
 from apps.experiments.models import Experiment
 from apps.runs.models import Run
 from apps.schedules.models import Schedule
+from apps.targets import _uses
 from apps.targets.models import Target
 from engine.errors import Refused
 
@@ -56,11 +56,12 @@ def _affected() -> dict[str, object]:
     if not services:
         return {}
     experiments = Experiment.objects.listed().select_related("target")
+    urls = {use.url for service in services for use in _uses.of(service).listed}
     others = experiments.filter(archived=False).exclude(target__in=services)
     return {
         "services": services,
         "runs": Run.objects.listed().filter(target__in=services).count(),
         "schedules": Schedule.objects.filter(experiment__target__in=services).count(),
         "added": experiments.filter(target__in=services).exclude(created_by=BY),
-        "kept": [experiment for experiment in others if needs_stopped_demo(experiment)],
+        "kept": [experiment for experiment in others if experiment.get_absolute_url() in urls],
     }
