@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from django.http import QueryDict
@@ -257,7 +257,8 @@ def _shortest(document: ExperimentDocument) -> ExperimentDocument:
 
 
 def drawing_of(definition: Definition, target: Target) -> Drawing:
-    return draw(services.watching(definition, target), services.planned(definition, target))
+    drawing = draw(services.watching(definition, target), services.planned(definition, target))
+    return replace(drawing, notes=tuple(services.plan_notes(definition, target)))
 
 
 def current_document(experiment: Experiment) -> ExperimentDocument:

@@ -16,16 +16,16 @@ from apps.experiments import foreign, outgoing
 from apps.experiments._faults import other_services
 from apps.experiments.models import Experiment, ExperimentVersion, KeptDraft, SavedTemplate
 from apps.rights import By
-from apps.targets import guard_rails, veiled_documents
+from apps.targets import calls, guard_rails, veiled_documents
 from apps.targets.models import Target
 from apps.targets.services import named, register, watched_by
 from engine import credentials, units
 from engine import document as documents
 from engine.errors import BadInput, Problem, Refused
 from engine.experiment import Experiment as Definition
-from engine.experiment import load, sizes
+from engine.experiment import destinations, load, sizes
 from engine.experiment.documents import ExperimentDocument
-from engine.experiment.plan import Plan, plan, problems_of
+from engine.experiment.plan import Plan, notes, plan, problems_of
 from engine.experiment.privileges import of_experiment
 from engine.experiment.reader import Reader
 
@@ -95,6 +95,17 @@ def planned(definition: Definition, target: Target) -> Plan:
     return plan(
         outgoing.bound(watching(definition, target)), target.to_engine(), leader=target.leader or None
     )
+
+
+def plan_notes(definition: Definition, target: Target) -> list[str]:
+    """Names what the faults would take. Services that only a worker on another host can see are left out."""
+    rows = [target, *filter(None, map(named, definition.fault_services))]
+    first, *others = map(calls._watchable, rows)
+    visible = {"": first} | {service.name: service for service in (first, *others)}
+    steps = tuple(
+        step for step in definition.faults if step.service in visible and visible[step.service].nodes
+    )
+    return notes(destinations.bound(replace(definition, faults=steps), others), first)
 
 
 def _no_such_target(name: str) -> str:

@@ -52,6 +52,7 @@ class Drawing:
     whole: float  # seconds from the left end to the right end
     installs: tuple[str, ...] = ()
     backends: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 def draw(experiment: Experiment, plan: Plan) -> Drawing:

@@ -101,6 +101,7 @@ class Plan(Schema):
     steps: list[PlannedStep]
     installs: Annotated[list[str], "the clients that the run installs first"]
     backends: Annotated[list[str], "the Docker engines and Kubernetes clusters that get a fault"]
+    notes: Annotated[list[str], "what the faults would take, such as the data directories of a power failure"]
     watched: list[str]
 
 
@@ -180,7 +181,8 @@ def _get(pk: int) -> Experiment:
 
 def _plan(definition: Definition, target: Target) -> Json:
     plan = services.planned(definition, target)
-    return {**plan.to_dict(), "installs": plan.installs, "backends": plan.backends}
+    notes = services.plan_notes(definition, target)
+    return {**plan.to_dict(), "installs": plan.installs, "backends": plan.backends, "notes": notes}
 
 
 def _document(request: HttpRequest) -> Json | str:

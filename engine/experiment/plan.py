@@ -114,6 +114,14 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
     return Plan(phases[-1].end, tuple(phases), tuple(steps), experiment.watched, installs, tuple(backends))
 
 
+def notes(experiment: Experiment, target: Target) -> list[str]:
+    """Names what the faults would take on this host. No event has these sentences, since they contain paths."""
+    steps = destinations.bound(experiment).faults
+    return list(
+        dict.fromkeys(note for step in steps for note in step.fault.plan_notes(step.service_in(target)))
+    )
+
+
 def plug_ins(experiment: Experiment, *services: Target) -> list[str]:
     """The names of the probes, kinds and drivers that a run with these services uses."""
     known = (*services, *experiment.watched_targets, *experiment.targets)

@@ -163,6 +163,10 @@ class Fault(ABC):
     def rehearse(self, target: Target) -> None:  # noqa: B027 - most faults have nothing to check
         """Checks before the run whether an injection would be refused; raises Refused or Unreachable."""
 
+    def plan_notes(self, target: Target) -> list[str]:
+        """Sentences for a plan that name what the fault would take. It looks at this host, and changes nothing."""
+        return []
+
     def beneath(self, node: Node, other: "Fault | None") -> "Fault | None":
         """What must be in place on the node for the whole run. It includes the `other` of an earlier step."""
         return other

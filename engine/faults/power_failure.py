@@ -1,5 +1,6 @@
 import signal
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, ClassVar
@@ -8,7 +9,7 @@ from engine import kinds
 from engine.drivers import Driver, RemoteDriver, _data_directories, driver_for
 from engine.errors import EngineError, Refused
 from engine.faults import DataWarning, Fault, FaultTrait, Wording, _ending
-from engine.faults._own_disks import OnDisks, OwnDisks, refuse_shared, turn
+from engine.faults._own_disks import OnDisks, OwnDisks, strangers, turn
 from engine.faults.kill import Kill
 from engine.host import _disks, actor, processes
 from engine.host._disks import DataDisk
@@ -71,8 +72,21 @@ class PowerFailure(OnDisks):
                 )
             found += own
             _disks.refuse_unfit(found, self.largest)
-            refuse_shared(node, own, _data_directories.pids_of(driver, node))
+            pids = _data_directories.pids_of(driver, node)
+            for directory in own:
+                strangers.refuse(node, directory, strangers.using(directory, pids))
         self._refuse_needless_loss(target)
+
+    def plan_notes(self, target: Target) -> list[str]:
+        return [self._note(target, node) for node in self.candidates(target)]
+
+    def _note(self, target: Target, node: Node) -> str:
+        name = target.name if len(target.nodes) == 1 else f"{node.name} in {target.name}"
+        with suppress(EngineError):  # the run says why
+            _, driver = driver_for(node, self.needs)
+            found = [str(path) for path in _data_directories.find(driver, node, self.directory)]
+            return f"A power failure of {name} discards the unsynced data in {join(found)}."
+        return f"The data directory of {name} is not known yet."
 
     def _refuse_needless_loss(self, target: Target) -> None:
         """Each node that the fault may hit is restarted, also one that keeps its power."""
@@ -101,9 +115,11 @@ class PowerFailure(OnDisks):
         if not disks:
             raise Refused(f"{node.name} does not run on a copy of its data.", "Start the experiment again.")
         captured = _KILL.capture(driver, node)
+        family = driver.family(captured)
+        strangers.refuse_newcomers(node, disks, [process["pid"] for process in family])
         return {
             **captured,
-            "processes": driver.family(captured),
+            "processes": family,
             "disks": [(str(disk.directory), disk.mark) for disk in disks],
             "has_written": any(disk.was_written() for disk in disks),
         }
@@ -118,6 +134,7 @@ class PowerFailure(OnDisks):
         """The node has ended before its file systems stop, so it sees no I/O error."""
         with turn(node.key):
             family = processes.grown(captured["processes"])
+            strangers.refuse_newcomers(node, self.disks(captured), [process["pid"] for process in family])
             driver.signal(captured, "KILL")
             for process in family:  # with the children that have started since the capture
                 processes.send(process, signal.SIGKILL)

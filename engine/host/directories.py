@@ -9,6 +9,7 @@ from pathlib import Path
 from engine import state
 from engine.errors import Refused
 from engine.host import memory_disks
+from engine.host._directory_users import Use, users
 from engine.text import join
 
 MIN_FREE = 64 * 2**20  # bytes that a filesystem keeps free beside a copy
@@ -96,20 +97,7 @@ def _bytes(size: float) -> str:
 
 def writers(directory: Path) -> list[int]:
     """The processes that have a file in `directory` open for writing (those that may be seen)."""
-    pids = []
-    for entry in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if any(_writes(entry, fd, f"{directory}/") for fd in os.listdir(entry / "fd")):
-                pids.append(int(entry.name))
-    return pids
-
-
-def _writes(process: Path, fd: str, below: str) -> bool:
-    with contextlib.suppress(OSError):
-        if os.readlink(process / "fd" / fd).startswith(below):
-            flags = (process / "fdinfo" / fd).read_text().partition("flags:")[2].split()[0]
-            return int(flags, 8) & os.O_ACCMODE != os.O_RDONLY
-    return False
+    return [user.pid for user in users(directory) if user.use is Use.WRITES]
 
 
 def in_words(paths: list[str]) -> str:

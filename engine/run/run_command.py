@@ -55,6 +55,8 @@ def run(arguments: Any) -> int:
             print(f"Load: {definition.load.program}")
         planned = plan.plan(watching, target, leader=_leader(target) if needs_leader else None)
         _refuse_unstartable(destinations.bound(watching), target)
+        for note in plan.notes(watching, target):
+            print(note)
         return _show_plan(planned)
     for line in _backends.lines(
         [target, *(s for s in definition.targets if s.name in definition.fault_services)]

@@ -139,6 +139,7 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
         "risks": _risk.risks(definition, recipe.service),
         "users": found,
         "backends": _backends.lines([recipe.service.name]),
+        "notes": services.plan_notes(definition, recipe.service),
         "takes": limit(round(takes), "duration"),
     }
 

@@ -12,9 +12,11 @@ from typing import Any, Protocol, runtime_checkable
 import psutil
 
 from engine import kinds
+from engine.drivers import RemoteDriver
 from engine.drivers._data_directories import settings
 from engine.errors import Refused, Unreachable
-from engine.host import directories, mounts, processes
+from engine.host import mounts, processes
+from engine.host._directory_users import is_open_for_writing
 from engine.kinds import Kind
 from engine.target import Node
 
@@ -29,6 +31,10 @@ class HasVolumes(Protocol):
 
 def find(driver: Any, node: Node, given: str = "") -> list[Path]:
     """Returns paths of this host, the main directory first. Raises Refused if none is found."""
+    if isinstance(driver, RemoteDriver):
+        raise Refused(
+            f"The files of {node.name} are on another host.", "Enter its data directory in `directory`."
+        )
     given = given.replace("{node}", node.name)
     if given and not isinstance(driver, HasVolumes):
         return [Path(os.path.realpath(given) if os.path.isabs(given) else given)]
@@ -114,6 +120,6 @@ def _written(pid: int) -> Iterator[str]:
                 if (
                     stat.S_ISREG(status.st_mode)
                     and status.st_nlink
-                    and directories._writes(process, descriptor, "/")
+                    and is_open_for_writing(process, descriptor)
                 ):
                     yield os.readlink(process / "fd" / descriptor)

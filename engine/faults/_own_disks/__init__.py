@@ -5,21 +5,23 @@ It is no fault that people choose. It has an undo record like one, so the files 
 
 import hashlib
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
 
 from engine import state
+from engine.clock import hurry
 from engine.drivers import _data_directories
 from engine.drivers.process import Process
 from engine.errors import EngineError, Refused
 from engine.faults._files import OnData
-from engine.host import _disks, locks
+from engine.faults._own_disks import strangers
+from engine.host import _disks, actor, locks
+from engine.host._directory_users import Use, users
 from engine.host._disks import DataDisk
-from engine.host.directories import writers
-from engine.host.processes import ancestors, describe, tree
+from engine.host.processes import tree
 from engine.parameters import param
 from engine.target import Node
 from engine.target.capabilities import (
@@ -107,21 +109,6 @@ def turn(*nodes: str) -> Iterator[None]:
         yield
 
 
-def refuse_shared(node: Node, directories: Sequence[Path], own: Sequence[int] = ()) -> None:
-    """Raises Refused if a process that is not among `own` writes to the directories."""
-    for directory in directories:
-        if others := [pid for pid in writers(directory) if pid not in own and not _descends(pid, own)]:
-            raise Refused(
-                f"{describe(others[0])} writes to {directory} too, so it can't move with {node.name}.",
-                "Choose a directory that only this node uses.",
-            )
-
-
-def _descends(pid: int, own: Sequence[int]) -> bool:
-    """A server may have started a child since its processes were listed."""
-    return bool(set(ancestors(pid)) & set(own))
-
-
 @dataclass(frozen=True, kw_only=True)
 class OwnDisks(OnDisks):
     """Restarts the node on a copy of its files, and at the rollback on its own directory again."""
@@ -151,14 +138,18 @@ class OwnDisks(OnDisks):
         disks = self._disks(mark)
         with self._alone(node, captured):
             _disks.refuse_unfit([disk.directory for disk in disks], self.largest)
+            own = _data_directories.pids_of(driver, node)
+            for disk in disks:
+                strangers.refuse(node, disk.directory, strangers.using(disk.directory, own))
             for disk in disks:
                 disk.prepare(node.key)
             driver.stop(captured, self.grace)
             for disk in disks:
                 disk.protect_original()
             self.end_node(driver, node, captured)
-            refuse_shared(node, [disk.directory for disk in disks])
-            for disk in disks:
+            for disk in disks:  # no process can open a protected file for writing, so this list is final
+                writers = [user for user in users(disk.directory) if user.use is Use.WRITES]
+                strangers.refuse(node, disk.directory, writers)
                 disk.move_in()
             self.end_node(driver, node, captured)  # a supervisor may have started it on the original
             if not self.comes_up(driver, node, captured):
@@ -171,10 +162,16 @@ class OwnDisks(OnDisks):
                 )
             for disk in disks:
                 disk.note_start()
+            actor.start(mark)
+
+    def act(self, driver: Any, node: Node, captured: Captured, alive: Callable[[], bool]) -> None:
+        hurry()  # the node waits for this process whenever it opens a file
+        strangers.watch(driver, node, alive)
 
     def heal(self, driver: Any, node: Node, captured: Captured, mark: str) -> None:
         """Keeps the original files until the node has come up."""
         disks = self._disks(mark)
+        actor.end(mark)
         with self._alone(node, captured):
             if pending := [disk for disk in disks if disk.is_pending]:
                 self._move_back(driver, node, captured, pending)
@@ -185,6 +182,7 @@ class OwnDisks(OnDisks):
                     disk.remove()
 
     def _move_back(self, driver: Any, node: Node, captured: Captured, disks: Sequence[DataDisk]) -> None:
+        self._refuse_needless_restart(driver, node, disks)
         self.end_node(driver, node, captured)
         for disk in disks:
             disk.detach()
@@ -201,6 +199,16 @@ class OwnDisks(OnDisks):
         self.end_node(driver, node, captured)  # or on the original
         for disk in disks:
             disk.release()
+
+    def _refuse_needless_restart(self, driver: Any, node: Node, disks: Sequence[DataDisk]) -> None:
+        """The node keeps running for as long as another process keeps its files from returning."""
+        try:
+            own = _data_directories.pids_of(driver, node)
+        except EngineError:  # it is down
+            return
+        for disk in disks:
+            if disk.is_on:
+                disk.refuse_to_leave(strangers.using(disk.directory, own))
 
     def read_back(self, driver: Any, node: Node, captured: Captured, mark: str) -> ReadBack:
         disks = self._disks(mark)

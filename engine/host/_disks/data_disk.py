@@ -7,6 +7,7 @@ The folder of `backups.Aside` has these entries:
     image       the node's current files, in `data`. Without it, the directory itself has them
     disk        where the image is mounted
     off         a marker: the image's file system was shut down
+    other       a process that wrote to the image and does not belong to the node
     failed-…    an image on which the node did not start
     kept        the files on their way back, and after the exchange the original
 
@@ -26,9 +27,9 @@ from pathlib import Path
 
 from engine.errors import EngineError, Refused
 from engine.host import backups, directories, memory_disks, standing
-from engine.host._disks import loops, originals
+from engine.host._directory_users import User, users
+from engine.host._disks import contents, loops, originals
 from engine.host.backups import Aside
-from engine.host.processes import describe
 
 GROWTH = 8 * 2**30  # bytes that a node may add to its image, which is sparse
 RESERVE = 256 * 2**20  # bytes that must be free for each image, beside its two copies
@@ -57,6 +58,7 @@ def refuse_unfit(paths: Sequence[Path], largest: float) -> None:
     for path in paths:
         device = path.stat().st_dev if path.is_dir() else 0
         needed[device] += 2 * directories.check(path, largest) + RESERVE
+        contents.refuse_other_than_data(path)
         if (free := shutil.disk_usage(path).free) < needed[device]:
             sizes = map(directories._bytes, (needed[device], free))
             raise Refused(
@@ -163,11 +165,24 @@ class DataDisk(Aside):
         loops.create(new, 2 * directories.size_of(self.directory) + GROWTH)
         loops.mount(new, self.disk)
         backups._copy(self.directory, self._data)
-        loops.run("sync", "--file-system", self.disk)
+        self.sync()
         self._off.unlink(missing_ok=True)
         new.rename(self.image)
         originals.sync(self.folder)
         memory_disks.bind(self._data, self.directory)
+
+    def sync(self) -> None:
+        loops.run("sync", "--file-system", self.disk)
+
+    def note_other_writer(self, process: str) -> None:
+        if not self.other_writer:
+            (self.folder / "other").write_text(process, errors="replace")
+
+    @property
+    def other_writer(self) -> str:
+        with suppress(FileNotFoundError):
+            return (self.folder / "other").read_text()
+        return ""
 
     def note_start(self) -> None:
         self._started.touch()
@@ -219,13 +234,18 @@ class DataDisk(Aside):
         while self.directory in loops.places(self.folder):
             loops.unmount(self.directory)
 
+    def refuse_to_leave(self, found: Sequence[User]) -> None:
+        """Raises EngineError if the image has users, since all that they write from now on would be lost."""
+        if found:
+            raise EngineError(
+                f"{found[0].does(f'the copy of {self.directory}', 'still')}.",
+                f"{found[0].remedy}, and the rollback will continue.",
+            )
+
     def move_back(self) -> None:
         if self.has_data:
             self._mount()
-            if pids := loops.writers(self.disk):
-                raise EngineError(
-                    f"{describe(pids[0])} still writes to the copy of {self.directory}.", "Stop it."
-                )
+            self.refuse_to_leave(users(self._data, place=self.directory))
             self.take_over(self._data)
             originals.sync(self.folder)
             originals.set_immutable(self.directory, on=False)

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from engine.errors import EngineError
-from engine.host import backups, directories, mounts
+from engine.host import backups, mounts
 
 CONTROL = Path("/dev/loop-control")
 PROGRAMS = ("mkfs.ext4", "mount", "umount", "sync")
@@ -57,21 +57,8 @@ def places(folder: Path, pid: int | None = None) -> list[Path]:
     return [Path(each.target) for each in mounts.table(pid or os.getpid()) if each.device in own]
 
 
-def writers(place: Path) -> list[int]:
-    """Returns the processes that have a file of this file system open for writing, through any mount."""
-    device, pids = place.stat().st_dev, set()
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):  # it has ended
-            for descriptor in os.listdir(process / "fd"):
-                with suppress(OSError):  # it was closed
-                    is_here = os.stat(process / "fd" / descriptor).st_dev == device
-                    if is_here and directories._writes(process, descriptor, "/"):
-                        pids.add(int(process.name))
-    return sorted(pids)
-
-
 def unmount(place: Path) -> None:
-    """Lazily, because a reader of a log file or a shell in the directory must not block a rollback."""
+    """Lazily, because a reader of a log file must not block a rollback."""
     run("umount", "--lazy", place)
 
 

@@ -11,9 +11,11 @@ from apps.experiments._start.sentences import describe
 from apps.experiments.models import Experiment
 from apps.experiments.services import save_experiment
 from apps.runs.models import Run
+from apps.targets import services
 from apps.targets.models import Environment, Target
 from tests.apps.experiments.conftest import kill_document, make_target
 from tests.apps.experiments.test_templates import sent
+from tests.support.faults import power_scene
 from tests.support.rows import factories
 from tests.support.servers.addresses import state
 
@@ -222,3 +224,16 @@ def test_a_power_failure_of_an_application_without_a_data_check_asks_for_a_journ
     response = ada.get(START, {"action": "power", "target": web.pk})
     assert response.context["new_journey"] == f"/services/journeys/add/?service={web.pk}"
     assert "workload" not in Recipe.of(response.context["form"]).document("")
+
+
+@pytest.mark.slow
+def test_the_plan_of_a_power_failure_names_the_directory(ada, tmp_path):
+    with power_scene.serving(tmp_path, "careful") as scene:
+        service = services.save_target(scene.service, force=True)
+        document = power_scene.document(scene.service) | {"target": service.name}
+        del document["targets"]
+        experiment = save_experiment(document, by="ada")
+        note = f"A power failure of files discards the unsynced data in {scene.data}."
+        assert note in ada.get(experiment.get_absolute_url()).text
+        assert note in ada.get(f"/experiments/{experiment.pk}/edit/").text
+        assert ada.get(f"/api/v1/experiments/{experiment.pk}/plan").json()["notes"] == [note]

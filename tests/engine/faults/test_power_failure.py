@@ -7,6 +7,8 @@ import signal
 import stat
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import psutil
@@ -20,6 +22,7 @@ from engine.host import marked
 from engine.host._disks import data_disk, loops, originals
 from engine.host.processes import listeners
 from engine.judge import _power
+from engine.run._own_disks import OwnDisks
 from engine.target import Target
 from engine.verdict import Verdict
 from tests.support.faults.power_scene import JOURNEY, Scene, document, perform, serving
@@ -48,6 +51,23 @@ def assert_is_home(scene: Scene, *beside: str) -> None:
     assert stat.S_IMODE(scene.data.stat().st_mode) == 0o750
     scene.write("afterwards")
     assert (scene.data / "records").read_text().endswith("afterwards\n")
+
+
+@contextmanager
+def shell(command: str, folder: Path, *wrapper: str) -> Iterator["subprocess.Popen[str]"]:
+    """Yields a shell that has run the command, and waits for more."""
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen(
+        [*wrapper, "sh", "-ec", f"{command}; echo; exec sh"], cwd=folder, **pipes
+    ) as process:
+        assert process.stdout.readline()
+        yield process
+
+
+def before_the_fault(monkeypatch, action: Callable[[], object]) -> None:
+    """Acts once, when the node runs on its copy and all checks before the run have passed."""
+    move = OwnDisks.open
+    monkeypatch.setattr(OwnDisks, "open", lambda *arguments: (move(*arguments), action()))
 
 
 def test_writes_without_a_sync_are_lost_and_earlier_data_is_not(tmp_path):
@@ -232,6 +252,96 @@ def test_the_disk_comes_back_although_a_reader_keeps_the_stopped_one_open(tmp_pa
         disk.remove()
     assert (data / "log").read_text() + (data / "next").read_text() == "syncedworks"
     until(lambda: not disk.leftover())
+
+
+def test_a_writer_that_came_and_went_during_the_baseline_keeps_its_file(tmp_path, monkeypatch):
+    with serving(tmp_path, "careless") as scene:
+        before_the_fault(monkeypatch, lambda: os.system(f"echo saved > {scene.data}/notes"))
+        result = perform(document(scene.service, journeys=[JOURNEY]))
+        assert (scene.data / "notes").read_text() == "saved\n"
+        assert result.verdict is Verdict.UNKNOWN
+        assert f"(sh) wrote to {scene.data} during the run" in result.ending_reason
+        assert_is_home(scene)
+
+
+def test_a_shell_that_arrives_during_the_baseline_stays_in_the_directory(tmp_path, state, monkeypatch):
+    with serving(tmp_path, "careful") as scene, ExitStack() as stack:
+        shells = []
+        before_the_fault(monkeypatch, lambda: shells.append(stack.enter_context(shell(":", scene.data))))
+        result = perform(document(scene.service, journeys=[JOURNEY]))
+        assert f"pid {shells[0].pid} (sh) works in {scene.data} too" in result.ending_reason
+        (record,) = undo.records(state)
+        assert f"pid {shells[0].pid} (sh) still works in the copy" in record.text
+        server = listeners(scene.port, anew=True)
+        undo.heal_all(state)
+        assert listeners(scene.port, anew=True) == server
+        shells[0].communicate("echo saved > notes")
+        until(lambda: not undo.records(state))
+        assert (scene.data / "notes").read_text() == "saved\n"
+        assert_is_home(scene)
+
+
+def test_a_node_that_came_back_is_not_taken_for_another_writer(tmp_path):
+    with serving(tmp_path, "careless") as scene:
+        described = document(scene.service, journeys=[JOURNEY])
+        described["faults"].append(described["faults"][0] | {"at": "4s"})
+        result = perform(described)
+        assert [fault.state for fault in result.faults] == ["clean", "clean"], result.ending_reason
+        assert result.ending == "finished"
+
+
+MAPS = "import ctypes, os; f = os.open('{mount}/jobs', os.O_RDWR); ctypes.CDLL(None).mmap(None, 1, 3, 1, f, None)"
+
+
+@pytest.mark.parametrize(
+    ("command", "use"),
+    [
+        ("mount --bind {data} {mount}; exec 5>>{mount}/jobs; umount -l {mount}", "writes to"),
+        ("mount --bind {data} {mount}; cd {mount}/deeper; umount -l {mount}", "works in"),
+        ("mount --bind {data} {mount}", "has a mount of"),
+        ("mount --bind {data}/deeper {mount}", "has a mount of"),
+        (
+            "mount --bind {data} {mount}; "
+            f'exec {sys.executable} -Sc "{MAPS}; os.close(f); print(flush=True); os.read(0, 1)"',
+            "writes to",
+        ),
+    ],
+    ids=["open file", "working directory", "idle volume", "part of it", "mapped file"],
+)
+def test_a_user_in_another_mount_namespace_is_named(tmp_path, command, use):
+    (mount := tmp_path / "mount").mkdir()
+    with serving(tmp_path, "careful") as scene:
+        (scene.data / "deeper").mkdir()
+        (scene.data / "jobs").write_text("1")
+        with (
+            shell(command.format(data=scene.data, mount=mount), tmp_path, "unshare", "--mount") as user,
+            pytest.raises(Refused, match=rf"pid {user.pid} \(\S+\) {use} {scene.data}.* of its own"),
+        ):
+            PowerFailure().rehearse(Target.from_dict(scene.service))
+
+
+def test_a_reader_and_an_unrelated_mount_namespace_are_no_obstacle(tmp_path):
+    with (
+        serving(tmp_path, "careful") as scene,
+        shell(f"exec 5<{scene.data}/records", tmp_path, "unshare", "--mount"),
+    ):
+        PowerFailure().rehearse(Target.from_dict(scene.service))
+
+
+@pytest.mark.parametrize("file", ["views.py", "src/shop/main.go", ".git/HEAD", "package.json", ".bashrc"])
+def test_a_project_or_a_home_is_refused_although_nothing_else_works_there(tmp_path, file):
+    with serving(tmp_path, "careful") as scene:
+        (scene.data / file).parent.mkdir(parents=True, exist_ok=True)
+        (scene.data / file).touch()
+        with pytest.raises(Refused, match=f"so {scene.data} is not a data directory"):
+            PowerFailure().rehearse(Target.from_dict(scene.service))
+
+
+def test_a_dry_run_names_the_directory(tmp_path):
+    with serving(tmp_path, "careful") as scene:
+        (file := tmp_path / "run.yaml").write_text(json.dumps(document(scene.service)))
+        command = [sys.executable, "-m", "engine", "run", "--dry-run", file]
+        assert f"unsynced data in {scene.data}." in subprocess.check_output(command, cwd=ROOT, text=True)
 
 
 def test_a_plan_refuses_before_anything_is_stopped(tmp_path, monkeypatch):
