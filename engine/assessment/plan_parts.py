@@ -136,6 +136,9 @@ class Step(JsonObject):
     writes_data: Annotated[bool, "whether a workload writes test data to its service"] = False
     may_lose_data: Annotated[bool, "whether it can destroy data that was there before"] = False
     risks_data_of: Annotated[tuple[str, ...], "the services whose data that is"] = ()
+    notes: Annotated[
+        tuple[str, ...], "what its faults take, such as the data directories of a power failure"
+    ] = ()
 
     @property
     def is_repeat(self) -> bool:

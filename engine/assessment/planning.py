@@ -230,10 +230,16 @@ class _Planner:
         """Adds the questions about the data of the entry service, if that is a store."""
         entry = self._scope.entry
         if store := of_store.plan(entry, self._options, self._possible_on_store, live=self._rehearse):
-            self.steps += store.steps
+            self.steps += map(self._with_notes, store.steps)
             self.not_tested += [_why(entry.name, entry.name, *refusal) for refusal in store.refusals.items()]
             self._store_check = store.check
         return store
+
+    def _with_notes(self, step: Step) -> Step:
+        faults = read_faults(step.document["faults"]) if self._rehearse else ()
+        return replace(
+            step, notes=tuple(n for each in faults for n in each.fault.plan_notes(self._scope.entry))
+        )
 
     def _possible_on_store(self, store: Target, scenarios: Sequence[Scenario]) -> Scenario:
         if not any(scenarios):  # without a fault, nothing else would ask for permission

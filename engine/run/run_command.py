@@ -9,6 +9,7 @@ import os
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -19,7 +20,7 @@ from engine._traces import tracing
 from engine.crash import wording
 from engine.drivers import _backends
 from engine.ending import StopReason
-from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
 from engine.events import Event
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.installation import FILES, INSTALLED
@@ -62,6 +63,9 @@ def run(arguments: Any) -> int:
         [target, *(s for s in definition.targets if s.name in definition.fault_services)]
     ):
         print(line)
+    with suppress(EngineError):  # the run says what is wrong
+        for note in plan.notes(definition, target):
+            print(note)
     return _run_and_report(definition, target, arguments)
 
 
@@ -247,6 +251,9 @@ def _refuse_unstartable(definition: Experiment, target: Target) -> None:
             is_ended = name in exited_nodes.DRIVERS and step.fault._may_end(driver, node)
             if is_ended and not driver.why_not_inject(node) and (why := driver.why_not_restart(node)):
                 raise Refused(f"Can't target {node.name}: {why}")
+        if step.fault.plan_notes(service := step.service_in(target)) and not step.fault.why_not_here():
+            with suppress(Unreachable):
+                step.fault.rehearse(service)
 
 
 def _show_plan(planned: plan.Plan) -> int:

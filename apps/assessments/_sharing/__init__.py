@@ -50,7 +50,8 @@ TABLE: Table = {
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
-        "longest max_duration only_after deletes_pods_of writes_data may_lose_data risks_data_of"
+        "longest max_duration only_after deletes_pods_of writes_data may_lose_data risks_data_of",
+        signed_in="notes",
     ),
     plan_parts.Service: Fields(
         "name kind nodes depends_on optional health_page failover failover_setting has_driver "

@@ -40,7 +40,7 @@ def warnings_of(steps: Sequence[Step]) -> list[PlanWarning]:
     ]
     # The last step of a dependency has its highest load.
     loads = {(step.service, step.dependency): step.warning for step in steps if TIPPING_POINT in step.asked}
-    plain = list(dict.fromkeys(loads.values()))
+    plain = list(dict.fromkeys([*(note for step in steps for note in step.notes), *loads.values()]))
     if steps:
         plain.append(OTHER_USERS)
     return [each for each in found if each.actions] + [PlanWarning({}, sentence) for sentence in plain]

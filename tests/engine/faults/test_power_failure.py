@@ -15,7 +15,10 @@ import psutil
 import pytest
 
 from engine import ROOT, undo
+from engine.assessment import planning
 from engine.assessment._runs import remedies
+from engine.assessment._wording import warnings_of
+from engine.assessment.plan_parts import Options
 from engine.errors import EngineError, Refused
 from engine.faults.power_failure import PowerFailure
 from engine.host import marked
@@ -342,6 +345,18 @@ def test_a_dry_run_names_the_directory(tmp_path):
         (file := tmp_path / "run.yaml").write_text(json.dumps(document(scene.service)))
         command = [sys.executable, "-m", "engine", "run", "--dry-run", file]
         assert f"unsynced data in {scene.data}." in subprocess.check_output(command, cwd=ROOT, text=True)
+        (scene.data / "manage.py").touch()
+        refused = subprocess.run(command, cwd=ROOT, text=True, capture_output=True)
+        assert refused.returncode
+        assert "manage.py belongs to a project" in refused.stdout + refused.stderr
+
+
+def test_the_plan_of_an_assessment_names_the_directory(tmp_path):
+    with serving(tmp_path, "careful") as scene:
+        requests = {"write": "POST /{key}", "read": "GET /{key}"}
+        store = Target.from_dict(scene.service | {"connection": {"requests": requests}})
+        plan = planning.plan(store, [store], options=Options(only=("power-failure",), allow_data_loss=True))
+        assert f"unsynced data in {scene.data}." in " ".join(map(str, warnings_of(plan.steps)))
 
 
 def test_a_plan_refuses_before_anything_is_stopped(tmp_path, monkeypatch):
