@@ -25,6 +25,7 @@ API_TIMEOUT = TIMEOUT - 1.0  # seconds
 class Facts(NamedTuple):
     queues: list[Json] | None  # of all virtual hosts, without those of workloads; None if they were not read
     default_type: str = ""  # of the virtual host
+    sees_all: bool = True  # the user sees the queues of all virtual hosts
 
 
 class RabbitmqReader(Reader[Facts]):
@@ -41,13 +42,15 @@ class RabbitmqReader(Reader[Facts]):
         try:
             with suppress(WireError, TimeoutError, ValueError):
                 async with asyncio.timeout(API_TIMEOUT):
-                    queues, vhosts = await asyncio.gather(
+                    queues, vhosts, user = await asyncio.gather(
                         _get(api, f"queues?columns={COLUMNS}"),
                         _get(api, "vhosts?columns=name,default_queue_type"),
+                        _get(api, "whoami"),
                     )
                 own: Json = next((vhost for vhost in vhosts if vhost["name"] == self._vhost), {})
                 others = [queue for queue in queues if not queue["name"].startswith(QUEUE_PREFIX)]
-                return Facts(others, own.get("default_queue_type", ""))
+                sees_all = any(tag in user["tags"] for tag in ("monitoring", "administrator"))
+                return Facts(others, own.get("default_queue_type", ""), sees_all)
         finally:
             await api.pool.close()
         return Facts(None)
@@ -103,13 +106,12 @@ class RabbitmqReader(Reader[Facts]):
     def volatile(self, answers: Mapping[str, Facts]) -> tuple[Volatile, str]:
         """Each node lists the queues of the whole cluster."""
         facts = first(answers) or Facts(None)
+        unknown = f"Can't check whether {self.service.name} has transient messages."
         if facts.queues is None:
-            cause = self.obstacle or "Its management API was not read."
-            return (
-                Volatile.ANY_NODE,
-                f"Can't check whether {self.service.name} has transient messages. {cause}",
-            )
+            return Volatile.ANY_NODE, f"{unknown} {self.obstacle or 'Its management API was not read.'}"
         why = next(filter(None, map(_why_volatile, facts.queues)), "")
+        if not (why or facts.sees_all):
+            why = f"{unknown} Its user lacks the tag `monitoring`."
         return Volatile.ANY_NODE if why else Volatile.NONE, why
 
 

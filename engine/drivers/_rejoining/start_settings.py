@@ -81,7 +81,7 @@ def files_of(words: Sequence[str], programs: Sequence[str]) -> list[str]:
 
 def with_files(words: Sequence[str], files: Iterable[str], read: Reader) -> list[str]:
     """Returns the lines of the files and then the options, each with its value. Included files stand in their place."""
-    options = re.split(r" (?=-|\w+=)", " ".join(words))
+    options = re.split(r" (?=-|[\w.]+=)", " ".join(words))
     return list(_included([*(f"include {file}" for file in files), *options], read, MAX_INCLUDES))
 
 

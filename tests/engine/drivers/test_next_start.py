@@ -237,6 +237,7 @@ def describe_pods(cluster, volumes: dict[str, dict], **container) -> None:
         ("postgres", {PGDATA: {"hostPath": {"path": "/pg"}}}, {}, "on a hostPath"),
         ("postgres", {PGDATA: {"ephemeral": {}}}, {}, "not known to outlast"),
         ("etcd", {"/e": CLAIM}, {"args": ["--data-dir=$(D)/1"], "env": [{"name": "D", "value": "/e"}]}, ""),
+        ("opensearch", {"/o": CLAIM}, {"env": [{"name": "A"}, {"name": "path.data", "value": "/o"}]}, ""),
         ("mongodb", {"/data/db": CLAIM}, {}, ""),
         ("redis", {"/data": CLAIM}, {"args": ["redis-server"]}, LACKS),
         ("redis", {"/data": CLAIM}, {"args": ["/start.sh"]}, UNREAD),
