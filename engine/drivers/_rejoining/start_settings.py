@@ -82,7 +82,8 @@ def files_of(words: Sequence[str], programs: Sequence[str]) -> list[str]:
 def with_files(words: Sequence[str], files: Iterable[str], read: Reader) -> list[str]:
     """Returns the lines of the files and then the options, each with its value. Included files stand in their place."""
     options = re.split(r" (?=-|[\w.]+=)", " ".join(words))
-    return list(_included([*(f"include {file}" for file in files), *options], read, MAX_INCLUDES))
+    lines = [line for file in files for line in _of_file(file, read, MAX_INCLUDES)]
+    return [*lines, *_included(options, read, MAX_INCLUDES)]
 
 
 def last_value(name: str, settings: Sequence[str]) -> str:
@@ -107,12 +108,13 @@ def read_file(folder: str, file: str) -> str | None:
 
 def _included(settings: Iterable[str], read: Reader, depth: int) -> Iterator[str]:
     for setting in settings:
-        if not (include := _INCLUDE.match(setting)):
-            yield setting
-        elif depth and (text := read(include[1])) is not None:
-            yield from _included(_parsed(text), read, depth - 1)
-        else:
-            yield UNREAD
+        include = _INCLUDE.match(setting)
+        yield from _of_file(include[1], read, depth) if include else [setting]
+
+
+def _of_file(file: str, read: Reader, depth: int) -> Iterable[str]:
+    text = read(file) if depth else None
+    return [UNREAD] if text is None else _included(_parsed(text), read, depth - 1)
 
 
 def number(node: Node, name: str, default: int | None = None) -> int | None:

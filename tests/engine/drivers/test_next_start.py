@@ -44,6 +44,7 @@ def says(why: str, expected: str) -> bool:
     [
         ("redis-server a.conf", {"a.conf": "appendonly no\n# appendonly no\nAPPENDONLY 'yes'\r\n"}, "yes"),
         ("redis-server a.conf --appendonly no", {"a.conf": "appendonly yes"}, "no"),
+        ("redis-server my_files/a.conf", {"my files/a.conf": "appendonly yes"}, "yes"),
         ("redis-server settings", {"settings": "\tappendonly\tyes"}, "yes"),
         ("redis-server a.conf", {"a.conf": "appendonly yes\ninclude b", "b": "appendonly no"}, "no"),
         ("redis-server a.conf", {"a.conf": "include b\nappendonly yes", "b": "appendonly no"}, "yes"),
@@ -55,7 +56,7 @@ def says(why: str, expected: str) -> bool:
     ],
 )
 def test_the_last_value_of_a_setting_counts(command, files, value):
-    words = command.split()
+    words = [word.replace("my_", "my ") for word in command.split()]
     settings = start_settings.with_files(words, start_settings.files_of(words, ["redis-server"]), files.get)
     assert start_settings.last_value("appendonly", settings) == value
 
