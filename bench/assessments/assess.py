@@ -52,6 +52,7 @@ def assess(application: str, case: str, folder: Path) -> None:
                 "assess",
                 str(folder / "shop.yaml"),
                 "--restart",
+                "--allow-data-loss",  # the shop's cache has no persistence
                 "--json",
                 str(folder / "report.json"),
             ]
