@@ -47,6 +47,11 @@ class Nats(Client):
 
     replicas_of: int = param(3, help="Number of replicas of the key-value bucket.", least=1, most=5)
     storage: str = param("file", choices=("file", "memory"), help="Where the servers store the bucket.")
+    persist_mode: str = param(
+        "default",
+        choices=("default", "async"),
+        help="With async, a write is acknowledged before it is in a file. Needs NATS 2.12 and one replica.",
+    )
     keeps: ClassVar[frozenset[str]] = frozenset({"register", "cas-register", "kv", "set", "counter"})
     libraries: ClassVar[tuple[str, ...]] = ("nats",)
     _usage_reader: ClassVar[str] = "engine.clients._usage.nats:NatsReader"
@@ -117,6 +122,8 @@ class _Dataset(Dataset):
                 direct=self.use.read_from == "replicas",
             )
             await context.create_key_value(config)
+            if self.client.persist_mode == "async":
+                await _make_async(context, self.stream)
 
         await self._administer(create)
 
@@ -140,6 +147,18 @@ class _Dataset(Dataset):
                 await session.permitted(act((await session.connected()).jetstream(timeout=ADMIN_TIMEOUT)))
             except (nats.errors.Error, OSError) as error:
                 raise Unknown(_words(error)) from None
+
+
+async def _make_async(context: Any, stream: str) -> None:
+    """Creates the stream again: the library's buckets lack this setting, and a server refuses to change it."""
+    from nats.js.api import PersistMode
+
+    config = (await context.stream_info(stream)).config
+    await context.delete_stream(stream)
+    created = await context.add_stream(config.evolve(persist_mode=PersistMode.ASYNC))
+    if created.config.persist_mode != PersistMode.ASYNC:
+        await context.delete_stream(stream)
+        raise Failed("persist_mode: async needs NATS 2.12")
 
 
 class _Denied(Failed):
