@@ -18,8 +18,8 @@ from functools import partial
 import psutil
 
 from engine.errors import EngineError
-from engine.host import host_names, listening, netlink, networks, ports, processes, segments
-from engine.host._sockets import first_packets, unix_sockets
+from engine.host import host_names, netlink, networks, ports, processes, segments
+from engine.host._sockets import address_owners, first_packets, unix_sockets
 from engine.host._sockets.call_record import Connect, Listener, Record
 from engine.host._sockets.socket_owners import Owners, holders
 from engine.host.segments import Ends, text_of
@@ -185,7 +185,7 @@ class Watch:
 
         for network in self.networks:
             for link, endpoint in network.served.items():
-                port, host = listening._decoded(endpoint)
+                port, host = address_owners.decoded(endpoint)
                 yield Listener(
                     eldest_first(int(link[8:-1])), network.number, host.removeprefix("::ffff:"), port
                 )

@@ -85,7 +85,7 @@ def test_servers_on_one_port_are_told_apart(start: Start, tmp_path: Path) -> Non
     (port,) = ports.choose(1)
     pids = [start(port, host).pid for host in ("127.0.0.1", "127.0.0.2")]
     found = drivers.find(service(match=str(tmp_path)))
-    assert {node.host: node.control_params["pid"] for node in found.nodes} == {
+    assert {node.host: drivers.control(node).find(node) for node in found.nodes} == {
         "127.0.0.1": pids[0],
         "127.0.0.2": pids[1],
     }
