@@ -74,7 +74,7 @@ class FoundProcess(Driver):
             return self._by_pid(self.pid)
         if self.port is not None:
             pid = _listener(node, self.port)
-            return pm2.instance_at(pid, self.port) or processes.main_process(pid)
+            return pm2.instance_at(pid, self.port, node.own_endpoint[0]) or processes.main_process(pid)
         if self.match:
             return self._matching()
         try:

@@ -11,6 +11,7 @@ from engine.drivers._docker.refusals import names_of
 from engine.drivers._local import victim_check
 from engine.host import processes
 from engine.host._sockets import address_owners
+from engine.json_object import Json
 from engine.target import Node
 
 REMEDY = "Correct the address, or use a selector."
@@ -33,7 +34,7 @@ def why_not_node(api: Any, attrs: Attrs, url: str, node: Node) -> str:
     if owners := _publishing(listed, ips, port):
         if any(_shares_network(attrs, owner) for owner in owners):
             return ""
-        return f"{node.own_address} leads to container {_name(owners[0])}, not to {name}. {REMEDY}"
+        return f"{node.own_address} belongs to container {_name(owners[0])}, not to {name}. {REMEDY}"
     if not (is_local and containers.is_here(attrs["Id"], pid := attrs["State"]["Pid"])):
         return ""
     if attrs["HostConfig"]["NetworkMode"] != "host":
@@ -47,7 +48,7 @@ def _has_address(container: Attrs, ips: Collection[str]) -> bool:
     return any(network.get(key) in ips for network in networks for key in ("IPAddress", "GlobalIPv6Address"))
 
 
-def _publishing(listed: list[Attrs], ips: Collection[str], port: int) -> list[Attrs]:
+def _publishing(listed: list[Json], ips: Collection[str], port: int) -> list[Json]:
     """Returns the containers that publish the port at one of these addresses, or at all addresses."""
     return [
         container

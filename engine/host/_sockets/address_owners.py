@@ -85,7 +85,7 @@ def local_ips(host: str) -> set[str]:
     """
     ips = ips_of(host)
     if ips == {"127.0.1.1"} and host not in ips:
-        return ips | {ip for ip in _device_ips() if ip not in LOOPBACK.values()}
+        return {*ips, *(ip for ip in _device_ips() if ip not in LOOPBACK.values())}
     return {ip for ip in ips if ip.startswith("127.") or ip in LOOPBACK.values() or ip in _device_ips()}
 
 

@@ -153,22 +153,26 @@ def _only_wrap(wrappers: list[int]) -> bool:
     )
 
 
-def instance_at(daemon: int, port: int) -> int:
-    """In cluster mode the daemon listens for its apps: the first instance behind its port. 0 for other processes."""
+def instance_at(daemon: int, port: int, host: str = "") -> int:
+    """In cluster mode the daemon listens for its apps: the first instance behind its port. 0 for other processes.
+
+    `host` tells apart apps that have the same port.
+    """
     path = pm2_daemon.socket_of(daemon)
     apps = tuple(app for app in pm2_daemon.apps(path) if app.clustered and app.pid) if path else ()
     if not apps:
         return 0
-    name = apps[0].name if len({app.name for app in apps}) == 1 else _app_at(daemon, port, apps)
+    name = apps[0].name if len({app.name for app in apps}) == 1 else _app_at(daemon, host, port, apps)
     return next(app.pid for app in apps if app.name == name)
 
 
 @lru_cache(maxsize=64)
-def _app_at(daemon: int, port: int, apps: tuple[App, ...]) -> str:
+def _app_at(daemon: int, host: str, port: int, apps: tuple[App, ...]) -> str:
     """The app that is handed a connection to the port: pm2 does not say which app has which port."""
     with contextlib.suppress(OSError, psutil.Error, StopIteration):
         sockets = psutil.Process(daemon).net_connections("tcp")
-        host = next(s.laddr[0] for s in sockets if s.status == psutil.CONN_LISTEN and s.laddr[1:] == (port,))
+        bound = [s.laddr[0] for s in sockets if s.status == psutil.CONN_LISTEN and s.laddr[1:] == (port,)]
+        host = host if host and len(bound) > 1 else next(iter(bound))
         with socket.create_connection((host, port), ACCEPT_TIMEOUT) as client:
             end, own = time.monotonic() + ACCEPT_TIMEOUT, client.getsockname()[1]
             while time.monotonic() < end:

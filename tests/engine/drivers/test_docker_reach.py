@@ -218,7 +218,7 @@ def test_a_container_gets_no_fault_at_a_port_that_another_one_publishes(docker_e
             Node("web", f"127.0.0.{n}:8080", control="docker", control_params=params) for n in (1, 2)
         )
         assert drivers.control(own).why_not_inject(own) == ""
-        assert "127.0.0.2:8080 leads to container second, not to first" in drivers.control(
+        assert "127.0.0.2:8080 belongs to container second, not to first" in drivers.control(
             other
         ).why_not_inject(other)
     finally:

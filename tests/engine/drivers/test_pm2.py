@@ -10,10 +10,12 @@ from pathlib import Path
 import psutil
 import pytest
 
+from engine.drivers.process import Process
 from engine.errors import Refused
 from engine.host import actor, successors
 from engine.inspection.sources.processes import _found_by
 from engine.run import _exited_nodes
+from engine.target import Node
 from engine.undo._restarts import exited_nodes
 from tests.support.faults.injections import injected, one_process, prepared
 from tests.support.faults.injections import state as state
@@ -161,6 +163,13 @@ def test_only_the_app_behind_the_port_or_the_named_instance_is_hit(pm2: Pm2, sta
     injected(state, instance, "one", "kill").roll_back()
     until(app.runs_once)
     assert (other.copies(), app.copies() & {first["pid"], second["pid"]}) == (spared, {second["pid"]})
+
+
+def test_apps_with_the_same_port_are_told_apart_by_their_address(pm2: Pm2) -> None:
+    shop = pm2.start("shop", exec_mode="cluster")
+    blog = pm2.start("blog", at=("127.0.0.2", shop.port), exec_mode="cluster")
+    for app in (shop, blog):
+        assert {Process(port=app.port).find(Node(app.name, f"{app.host}:{app.port}"))} == app.copies()
 
 
 def test_a_crash_loop_outlasts_the_patience_of_pm2(pm2: Pm2, state: Path) -> None:

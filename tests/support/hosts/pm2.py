@@ -24,7 +24,7 @@ const server = require('http').createServer((_, answer) => answer.end(`${process
 console.error('loaded');
 (function listen() {
     if (require('fs').existsSync(`${__filename}.hold`)) setTimeout(listen, 100);
-    else server.listen(+process.env.PORT, '127.0.0.1');
+    else server.listen(+process.env.PORT, process.env.BIND || '127.0.0.1');
 })();
 """
 
@@ -34,6 +34,7 @@ class App:
     pm2: "Pm2"
     name: str
     port: int
+    host: str = "127.0.0.1"
 
     @property
     def hold(self) -> Path:
@@ -42,7 +43,10 @@ class App:
 
     def answers(self) -> int:
         """The pid that answers a request; 0 where none does."""
-        with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{self.port}", timeout=1) as answer:
+        with (
+            suppress(OSError),
+            urllib.request.urlopen(f"http://{self.host}:{self.port}", timeout=1) as answer,
+        ):
             return int(answer.read())
         return 0
 
@@ -83,9 +87,11 @@ class Pm2:
             pm2_daemon.call(f"{self.home}{pm2_daemon.SOCKET}", "deleteProcessId", row["pm_id"])
         assert self.listed() == []
 
-    def start(self, name: str, wrapper: str = "", **settings: object) -> App:
+    def start(
+        self, name: str, wrapper: str = "", at: tuple[str, int] | None = None, **settings: object
+    ) -> App:
         """Starts a server with the settings of an ecosystem file; `wrapper` is a shell command with `{}` for it."""
-        (port,) = ports.choose(1)
+        host, port = at or ("127.0.0.1", ports.choose(1)[0])
         script, file = self.home / f"{name}.js", self.home / f"{name}.json"
         script.write_text(SERVER)
         command = {
@@ -94,9 +100,11 @@ class Pm2:
             "interpreter": "none",
         }
         program = command if wrapper else {"script": str(script)}
-        file.write_text(json.dumps({"apps": [{"name": name, "env": {"PORT": port}, **program, **settings}]}))
+        file.write_text(
+            json.dumps({"apps": [{"name": name, "env": {"PORT": port, "BIND": host}, **program, **settings}]})
+        )
         self.order("start", str(file))
-        app = App(self, name, port)
+        app = App(self, name, port, host)
         until(app.runs_once)
         return app
 
