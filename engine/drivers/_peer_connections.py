@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from itertools import product
 
 from engine.drivers._kernel_rules import Flow, Place
@@ -90,6 +90,9 @@ class _Route:
         direction: str,
         leak: str,
     ) -> None:
+        from engine.proxy.outgoing.caller import Caller  # its package loads the whole proxy
+
+        self._caller = partial(Caller, whole=False)
         self.opener, self.listeners = opener, listeners
         self.leak = leak  # what the report says if such a connection gets through
         self._requests, self._direction = requests, direction
@@ -100,12 +103,10 @@ class _Route:
 
     def owned(self, inodes: Collection[int]) -> set[int]:
         """Returns the sockets of the opener among these. It is recognized at its first call after a restart."""
-        from engine.proxy.outgoing.caller import Caller  # its package loads the whole proxy
-
         if newcomers := self.opener.newcomers():
-            for pid in set(Caller(newcomers, whole=False).owners(inodes).values()):
+            for pid in set(self._caller(newcomers).owners(inodes).values()):
                 self.opener.examine(pid)
-        return Caller(self._pids, whole=False).owned(inodes)
+        return self._caller(self._pids).owned(inodes)
 
     def leads_to(self, ends: Ends) -> bool:
         address = ipaddress.ip_address(ends.destination)
