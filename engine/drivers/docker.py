@@ -395,6 +395,11 @@ class Docker(Driver):
         with _there(captured) as (api, attrs):
             networks.leave(api, attrs, captured["networks"])
 
+    def attached(self, captured: Captured) -> list[str]:
+        """Returns the names of the networks that the container is on now."""
+        with _now(captured) as (_, attrs):
+            return sorted(attrs["NetworkSettings"]["Networks"]) if attrs else []
+
     def rejoin(self, captured: Captured, mark: str) -> None:
         with _now(captured) as (api, attrs):
             if attrs:

@@ -1,6 +1,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Protocol, runtime_checkable
 
 from engine.drivers import Driver
 from engine.faults import Fault, FaultTrait, Part, Wording
@@ -8,6 +8,11 @@ from engine.target import Node
 from engine.target.capabilities import Captured, Contained, Effect, ReadBack
 from engine.target.capabilities import Isolate as CanIsolate
 from engine.text import count, join
+
+
+@runtime_checkable
+class _ListsNetworks(Protocol):
+    def attached(self, captured: Captured) -> list[str]: ...
 
 
 @dataclass(frozen=True)
@@ -43,6 +48,10 @@ class Isolate(Fault):
         if gone is None:
             return Effect(None)
         networks = count(len(captured["networks"]), "network")
+        if isinstance(driver, _ListsNetworks) and (attached := driver.attached(captured)):
+            return Effect(
+                not gone, f"{node.name} was connected to {join(attached)}", enough=False, leaked=True
+            )
         if gone:
             return Effect(False, interrupted=True, leaked=True)
         return Effect(True, f"disconnected {node.name} from {networks}")

@@ -417,6 +417,16 @@ def test_a_network_that_somebody_put_back_without_its_names_is_put_right(engine:
     assert endpoints(web) == before
 
 
+def test_an_isolated_container_that_gets_one_network_back_has_leaked(engine: DockerEngine) -> None:
+    web = web_on_two_networks(engine)
+    driver, fault = driver_of(engine, "web-1"), build(FAULTS.get("isolate"), {})
+    driver.isolate(captured := driver.capture_networks(NODE), "mark")
+    assert not fault.effect(driver, NODE, captured, "mark").leaked
+    engine.api.connect_container_to_network(web.id, "front")
+    effect = fault.effect(driver, NODE, captured, "mark")
+    assert (effect.leaked, effect.text) == (True, f"{NODE.name} was connected to front")
+
+
 def test_what_could_not_be_put_back_is_not_taken_away(engine: DockerEngine) -> None:
     engine.run("bare")
     engine.client.networks.create("front", driver="bridge")

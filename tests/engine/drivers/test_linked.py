@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -233,6 +233,21 @@ def test_a_delay_is_on_the_connections_of_a_node_with_its_peers_both_ways(
         until(lambda sender=sender, receiver=receiver: sender.answered(f"at-{receiver.name}"))
         assert time.monotonic() - began >= least
     assert heal(state, ids) == {"clean"}
+
+
+def test_a_restarted_node_that_the_link_proxy_takes_for_a_client_is_a_leak(
+    state: Path, three: list[Talker]
+) -> None:
+    n1, n2, _ = three
+    by_port = replace(n1.node, control_params={"port": n1.port, "doors": n1.node.control_params["doors"]})
+    cut = Partition(nodes=["n1"], between="peers")
+    record = undo.prepare(state, "r", "f", "partition", cut, by_port, FOR, peers=[n2.node], lease=15)
+    record = undo.inject(state, record)
+    assert not undo.effect(record).leaked
+    n1.end()
+    n1.start()
+    until(lambda: n1.send(n2, "again") or undo.effect(record).leaked)
+    assert undo.effect(record).text == "n2 still reached n1"
 
 
 def test_lost_connections_are_those_of_the_pair(state: Path, three: list[Talker]) -> None:

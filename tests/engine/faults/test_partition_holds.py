@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,15 +14,19 @@ from engine._causes import cause_of
 from engine.clock import now_ns
 from engine.experiment import Experiment
 from engine.faults import _leaks
+from engine.faults.partition import Partition
 from engine.host import actor, networks, nft
 from engine.host.managers import patroni
 from engine.run.injector import Injector
+from engine.run.sampler import Sampler
 from engine.run.window import FaultWindow
 from engine.target import Node, Target
+from engine.target.capabilities import Effect
 from tests.support.faults.injections import Injection, injected
 from tests.support.faults.injections import state as state
 from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
+from tests.support.hosts.remote_end import FarEnd
 from tests.support.network.managed_members import Member, Program
 from tests.support.network.networks import HUB, Network, Space, need_networks, network, tables
 from tests.support.runs.wardens import end_warden
@@ -243,6 +248,36 @@ def test_a_run_remembers_a_leak_that_has_ended(
         one.manager.do("kept.close()")
     assert run.window.untested == f"pg1 still reached its coordinator at {HUB}:{OTHER_ETCD}"
     assert cause_of(run.window.untested) == "leaked"
+
+
+def test_a_leak_on_another_host_is_remembered_although_that_host_forgets_it(
+    apart: list[Member], tmp_path: Path
+) -> None:
+    one, two = apart
+    far, asking = FarEnd(tmp_path / "far"), threading.Lock()
+    record = {"id": "a1", "run": "r", "step": "f0", "fault": "partition", "params": CUT, "seconds": 600}
+    peers = [{"name": two.node.name, "address": two.node.address}]
+
+    def measure() -> Effect:
+        with asking:
+            far.ask("renew", id="a1")
+            return Effect(**far.ask("effect", id="a1")["effect"])
+
+    far.ask("prepare", record=record, node={"kind": "", **one.node.to_dict()}, peers=peers)
+    far.ask("inject", id="a1")
+    sampler = Sampler(Partition(), "pg1", 600, measure)
+    try:
+        one.manager.connect(OTHER_ETCD, HUB)
+        until(lambda: one.manager.do("ask(kept)") and "still reached" in sampler.text)
+        one.manager.do("kept.close()")
+        until(lambda: sampler.text.startswith("hit"))
+    finally:
+        sampler.stop()
+        with asking:
+            far.ask("heal", id="a1")
+            far.close()
+        end_warden(far.state)
+    assert sampler.why_leaked(now_ns(), 600) == f"pg1 still reached its coordinator at {HUB}:{OTHER_ETCD}"
 
 
 def test_a_partition_whose_actor_is_killed_has_leaked_however_late(
