@@ -29,8 +29,7 @@ def why_empty(driver: Kubernetes, node: Node) -> str:
     next_spec = template if _container(template, captured["container"]) else pod["spec"]
     for spec in (pod["spec"], next_spec):
         container = _container(spec, captured["container"])
-        volumes = {claim["metadata"]["name"]: {"persistentVolumeClaim": {}} for claim in _claims(workload)}
-        volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()} | volumes
+        volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()} | _claims(workload)
         mounted = [(mount, volumes.get(mount["name"], {})) for mount in container.get("volumeMounts") or ()]
         words, cwd = _words(container), container.get("workingDir", "")
         read = cache(partial(_read, api, namespace, mounted, cwd))
@@ -44,8 +43,10 @@ def why_empty(driver: Kubernetes, node: Node) -> str:
     return evidence.why_not_persistent(node, words, read)
 
 
-def _claims(workload: Object) -> list[Object]:
-    return workload["spec"].get("volumeClaimTemplates") or []
+def _claims(workload: Object) -> dict[str, Object]:
+    """Returns the volumes that a StatefulSet adds to its template, by their names."""
+    claims = workload["spec"].get("volumeClaimTemplates") or ()
+    return {claim["metadata"]["name"]: {"persistentVolumeClaim": {}} for claim in claims}
 
 
 def _container(spec: Object, name: str) -> Object:

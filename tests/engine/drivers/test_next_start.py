@@ -263,7 +263,9 @@ def test_a_pod_is_deleted_without_consent_only_if_the_next_one_gets_its_claim(cl
     assert not deletes_pods()
     describe_pods(cluster, {"/data": CLAIM})
     assert deletes_pods()
-    cluster.objects["statefulsets", "shop", "db"]["spec"]["template"]["spec"] = {
-        "containers": [{"name": "main"}]
-    }
+    workload = cluster.objects["statefulsets", "shop", "db"]["spec"]
+    workload["template"]["spec"] = {"containers": [{"name": "main"}]}
     assert not deletes_pods()
+    workload["template"]["spec"]["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    workload["volumeClaimTemplates"] = [{"metadata": {"name": "data"}}]
+    assert deletes_pods()
