@@ -160,6 +160,7 @@ def test_the_usage_needs_the_login_and_the_next_run_removes_a_collection(
     found = usage(what)
     assert found.words == "`journal: true`, as the URL says, and the server's default write concern, `w: 1`"
     assert usage(server.service()).volatile is Volatile.NONE
+    assert found.volatile is Volatile.NONE  # also for a user who may not run serverStatus
     assert_removed_by_next_run(tmp_path, what, server.root.shop.list_collection_names, client=found.options)
 
 
