@@ -7,8 +7,7 @@ from contextlib import closing, suppress
 
 from engine import kinds
 from engine.drivers import _electors
-from engine.drivers._local.followed_node import FollowedNode
-from engine.drivers._local.node_pids import callers_of
+from engine.drivers._local import followed_node, node_pids
 from engine.errors import EngineError
 from engine.host import networks, ports, processes
 from engine.host.segments import Ends, packed, text_of
@@ -46,7 +45,7 @@ def of_calls(node: Node, calls: Captured, injected_at: float) -> str:
     }
     with suppress(EngineError, OSError):  # the node is down
         if "caller" not in calls or processes.status(calls["caller"]) == "gone":
-            calls["caller"] = processes.identity(callers_of(node, addresses)[0])
+            calls["caller"] = processes.identity(node_pids.callers_of(node, addresses)[0])
         pids = [process["pid"] for process in processes.tree(calls["caller"]["pid"])]
         with closing(_Connections(pids[0], injected_at, by_proxy=True)) as connections:
             if connections.held_by(pids, [ends for ends in connections.receiving if ends[2:] in meant]):
@@ -62,7 +61,7 @@ def of_nodes(
         "followed", ()
     ):  # the node is on another host, which measures this itself
         return [], []
-    sides = {name: FollowedNode.now(followed) for name, followed in packets["followed"].items()}
+    sides = {name: followed_node.FollowedNode.now(followed) for name, followed in packets["followed"].items()}
     own, callers, called = sides.pop(node.name), [], []
     if not (pids := own.family()):
         return [], []
@@ -83,7 +82,7 @@ def of_nodes(
     return callers, called
 
 
-def _neighbors(own: list[int], peers: dict[str, FollowedNode]) -> dict[str, list[int]]:
+def _neighbors(own: list[int], peers: dict[str, followed_node.FollowedNode]) -> dict[str, list[int]]:
     """Returns the processes of the peers that run in the node's network."""
     network = networks.home(own[0])
     near = {name: peer.family() for name, peer in peers.items() if network in map(networks.home, peer.pids)}
@@ -92,7 +91,10 @@ def _neighbors(own: list[int], peers: dict[str, FollowedNode]) -> dict[str, list
 
 def is_down_with_its_network(node: Node, packets: Captured) -> bool:
     """Whether the node had a network of its own, and has no process now."""
-    return packets.get("shared") is False and not FollowedNode.now(packets["followed"][node.name]).family()
+    return (
+        packets.get("shared") is False
+        and not followed_node.FollowedNode.now(packets["followed"][node.name]).family()
+    )
 
 
 class _Connections:
@@ -131,7 +133,9 @@ def _pass(doors: Iterable[str], connections: Iterable[Ends]) -> bool:
     return any(ends.destination_port in door_ports for ends in connections)
 
 
-def _by_address(packets: Captured, received: list[Ends], peers: dict[str, FollowedNode]) -> Iterator[str]:
+def _by_address(
+    packets: Captured, received: list[Ends], peers: dict[str, followed_node.FollowedNode]
+) -> Iterator[str]:
     """Yields the peers from whose links or addresses these connections of the node come."""
     if "doors" in packets:
         yield from (name for name, doors in packets["peers"].items() if _pass(doors, received))
@@ -155,7 +159,7 @@ def _is_meant(packets: Captured, ends: Ends) -> bool:
     )
 
 
-def _new_addresses(peer: FollowedNode | None, packets: Captured) -> list[str]:
+def _new_addresses(peer: followed_node.FollowedNode | None, packets: Captured) -> list[str]:
     """A container may get another address when it restarts."""
     with suppress(EngineError):
         pids = peer.family() if peer and peer.has_restarted else []

@@ -11,7 +11,7 @@ from engine.drivers._local.node_managers import managers_of
 from engine.drivers._local.node_pids import pids_of
 from engine.errors import EngineError
 from engine.host import postmasters, processes
-from engine.host._processes.lineage import read
+from engine.host._processes import lineage
 from engine.host.managers import patroni
 from engine.json_object import Json
 from engine.target import Node
@@ -38,7 +38,7 @@ def _identities(pids: Iterable[int]) -> list[processes.Identity]:
 def _launch(pid: int) -> tuple[str, str, bytes]:
     """Returns the program, the working directory and the command line, which a restart usually repeats."""
     program, folder = (processes.link(f"/proc/{pid}/{name}") for name in ("exe", "cwd"))
-    return program, folder, read(pid, "cmdline")
+    return program, folder, lineage.read(pid, "cmdline")
 
 
 def _is_running(process: processes.Identity) -> bool:

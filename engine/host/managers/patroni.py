@@ -106,4 +106,5 @@ def _configurations(process: psutil.Process, argv: Sequence[str], root: str = ""
     config = Path(f"{root}{Path(process.cwd(), *argv[-1:])}")
     files = sorted(config.glob("*.y*ml")) if config.is_dir() else [config]
     texts = (file.read_text(errors="replace") for file in files if file.is_file())
-    return [process.environ().get("PATRONI_CONFIGURATION", ""), *texts]
+    environ = process.environ()
+    return [environ.get("PATRONI_CONFIGURATION", ""), *texts]
