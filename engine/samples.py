@@ -26,7 +26,7 @@ class Status(IntEnum):
     BAD = 1  # an answer, but not a good one
     TIMEOUT = 2
     CONNECTION = 3  # refused or broken
-    OVERLOAD = 4  # never sent: all connections of the prober were busy
+    OVERLOAD = 4  # never sent: all connections of the prober were busy, or the node was silent
     STANDBY = 5  # a healthy node that leaves the answer to another node
     UNTESTED = 6  # chaosboard could not find out; never a sample, see `engine.run.untested`
 

@@ -69,10 +69,16 @@ def _hang_ups(sent: Requests, start: int, end: int) -> NDArray[np.int64]:
 
 
 def _closings(series: Samples) -> Iterator[NDArray[np.int64]]:
-    """The HTTP client closes the connection of a late request when it sends another one."""
-    starts, late = np.sort(series["scheduled"]), series[series["status"] == Status.TIMEOUT]
+    """The HTTP client closes the connection of a late request when it sends another one.
+
+    At a silent server, that may be the second one after it: see `engine.wire._silence`.
+    """
+    starts = np.sort(series["scheduled"][series["status"] != Status.OVERLOAD])
+    late = series[series["status"] == Status.TIMEOUT]
     began, ended = late["scheduled"], late["scheduled"] + late["latency"]
     yield np.column_stack((began, ended))
+    second_next = (np.searchsorted(starts, began) + 2).clip(max=len(starts) - 1)
+    yield np.column_stack((began, np.maximum(ended, starts[second_next])))
     for closable in (ended, np.maximum(ended, began + STALE_NS)):
         for jitter in (-JITTER, JITTER):
             following = np.searchsorted(starts, closable + jitter).clip(max=len(starts) - 1)

@@ -1,6 +1,6 @@
 """One probe at one node, open loop: a check that is due begins, however long the earlier ones take.
 
-Only at a silent node are checks held back. One that is still held back at its timeout has timed out.
+Only at a silent node are checks held back. One that is still held back at its timeout fails with the status OVERLOAD.
 """
 
 import asyncio
@@ -28,6 +28,7 @@ class _Check:
     scheduled: int
     task: "asyncio.Task[Reading] | None" = None
     expired: bool = False
+    is_held_back: bool = True
 
     def finished(self, task: "asyncio.Task[Reading]") -> None:
         """Turns the answer into a sample; one that came too late is a timeout."""
@@ -46,6 +47,8 @@ class _Check:
             reading = lane.deadlines.late
         if reading is lane.deadlines.late:
             reading = lane.session.explain(reading)
+            if self.is_held_back and reading.why is Status.TIMEOUT:
+                reading = reading._replace(why=Status.OVERLOAD)
         if reading.ok:
             lane.writer.add(self.scheduled, latency, lane.probe, lane.node, 0, reading.by)
         else:
@@ -96,7 +99,7 @@ class Lane:
         deadlines: Deadlines,
         brake: Brake | None = None,
     ) -> None:
-        self.brake = brake or Brake(deadlines.timeout_ns / NS, share=0.0)
+        self.brake = brake or Brake(timeout=0.0, share=0.0)
         self.session = session
         self.writer = writer
         self.probe = probe
@@ -121,13 +124,14 @@ class Lane:
 
     def fire(self, scheduled: int) -> None:
         check = _Check(self, scheduled)
-        check.task = task = self._loop.create_task(self._look())
+        check.task = task = self._loop.create_task(self._look(check))
         task.add_done_callback(check.finished)
         self.open[check] = None
         self.deadlines.add(check)
 
-    async def _look(self) -> Reading:
+    async def _look(self, check: _Check) -> Reading:
         turn = await self.brake.turn()
+        check.is_held_back = False
         return await self.brake.send(turn, self.session.look(), _was_sent)
 
     def oldest_open(self) -> int | None:

@@ -143,7 +143,8 @@ class _Service:
         nodes = self._open.get(scheduled)
         if nodes is None:
             return
-        if status in (Status.TIMEOUT, Status.UNTESTED) and latency > (self._timeout + MAX_STALL) * NS:
+        is_late = latency > (self._timeout + MAX_STALL) * NS
+        if is_late and status in (Status.TIMEOUT, Status.OVERLOAD, Status.UNTESTED):
             del self._open[scheduled]  # this process did not run meanwhile
             return
         if status == Status.UNTESTED:

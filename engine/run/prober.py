@@ -80,7 +80,7 @@ class Prober:
             service = services[row.get("service", "")]
             nodes = service.nodes
             sink = self._sink if probe.per_node else _ForAllNodes(self._sink, len(nodes))
-            note = partial(write_blind_spot, directory, row["name"])
+            note = partial(write_blind_spot, directory, row.get("name", ""))
             brake = partial(brake_for, probe, float(row["every"]), float(row["timeout"]), note)
             lanes = [
                 Lane(_session(probe, node, deadlines), sink, i, n, deadlines, brake())

@@ -135,8 +135,6 @@ class Brake:
                 neighbor.release.set()
         if turn.previous and turn.previous.is_open:
             asyncio.get_running_loop().call_later(GRACE, self._check_overtaken, turn.previous, turn.at)
-        if self._left_open:
-            asyncio.get_running_loop().call_later(GRACE, self._hang_up, list(self._left_open))
 
     def _check_overtaken(self, overtaken: Turn, next_sent: int) -> None:
         if self.on_blind_spot and not overtaken.is_answered:
@@ -144,5 +142,4 @@ class Brake:
 
     def _hang_up(self, turns: list[Turn]) -> None:
         for turn in turns:
-            if task := self._left_open.pop(turn, None):
-                task.cancel()
+            self._left_open.pop(turn).cancel()

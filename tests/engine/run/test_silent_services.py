@@ -12,6 +12,7 @@ import pytest
 from engine.clock import NS, now_ns
 from engine.inspection import Health
 from engine.journeys import recorded
+from engine.judge.readings import timed_out
 from engine.run.monitor import Monitor
 from engine.samples import Samples, Status, load
 from engine.target import Target
@@ -80,7 +81,7 @@ def test_a_server_that_hangs_gets_ever_fewer_requests(
 def test_requests_that_were_held_back_count_as_timeouts(outages: dict[str, Outage], name: str) -> None:
     outage = outages[name]
     assert len(outage.during) > outage.sent
-    assert set(outage.during["status"]) == {Status.TIMEOUT}
+    assert len(timed_out(outage.during)) == len(outage.during)
 
 
 @pytest.mark.systems
