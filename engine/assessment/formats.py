@@ -22,7 +22,7 @@ from engine.verdict import Verdict
 MAX_MARKDOWN = 60_000  # characters; a comment on GitHub takes 65,536
 MAX_EXPLAINED = 4  # findings with their cause and their fix in a short result
 MAX_REASONS = 3  # for what a complete assessment has not tested, in a short result
-_LEFT_BEHIND = "Left behind"
+_CLEANUP = "Needs cleanup"
 
 
 def as_json(report: Report) -> str:
@@ -122,7 +122,7 @@ def _with_verdict(lines: Sequence[str], report: Report) -> str:
     """What is left behind stands just before the verdict, where a long report can't hide it."""
     left = [line for each in report.left_behind for line in (f"  {each.text}", f"    {each.remedy}")]
     verdict = words.verdict_line(report.verdict, report.headline)
-    return "\n".join(map(one_line, [*lines, *([_LEFT_BEHIND, *left] if left else []), verdict])) + "\n"
+    return "\n".join(map(one_line, [*lines, *([_CLEANUP, *left] if left else []), verdict])) + "\n"
 
 
 def _undecided_and_fixed(report: Report) -> list[tuple[str, list[str]]]:
@@ -290,7 +290,7 @@ def markdown(report: Report) -> str:
             "",
             report.headline,
             *(line for condition in _conditions(report) for line in ("", plain(condition))),
-            *section(_LEFT_BEHIND, left),
+            *section(_CLEANUP, left),
             *section("Failures", _failures(report)),
             *section("Defects", _findings(report.defects)),
             *risks,
@@ -369,7 +369,7 @@ def junit(report: Report) -> str:
     for place, why in _gaps(report.not_tested):
         case(place, f"not tested: {words.shorten(why, 80)}", "skipped", [why])
     for left in report.left_behind:
-        case(left.service, f"left behind: {left.kind} {left.state}", "skipped", [left.text, left.remedy])
+        case(left.service, f"needs cleanup: {left.kind} {left.state}", "skipped", [left.text, left.remedy])
     if report.verdict is Verdict.UNKNOWN:
         case(report.entry, "assessment", "error", [report.headline], report.verdict.value)
     elif report.verdict is Verdict.HELD:

@@ -77,7 +77,7 @@ def test_without_consent_the_data_stays_and_with_it_a_restart_shows_the_loss(ser
     status, said = assess(tmp_path, url, "--json", str(out), answer="y\n")
     rows = {row["question"]: row for row in json.loads(out.read_text())["store"]["rows"]}
     assert [name for name, row in rows.items() if row["run"]] == ["no-failure", "follower-crash"], said
-    assert (status, rows["follower-crash"]["lost"], "Left behind" in said) == (0, 0, False), said
+    assert (status, rows["follower-crash"]["lost"], "Needs cleanup" in said) == (0, 0, False), said
     assert [{*client.keys()} - {b"chaosboard:probe"} for client in clients] == [
         {b"order"}
     ] * 2  # that expires
