@@ -187,7 +187,7 @@ class Recovery(JsonObject):
     )
     at_least: Annotated[float | None, "the part of a recovery time in doubt that is certain"] = None
     held_back: Annotated[
-        float, "the part of `uncertainty` in which checks of a silent service were held back"
+        float, "the part of `uncertainty` in which a silent service got fewer checks"
     ] = 0.0
 
     @property

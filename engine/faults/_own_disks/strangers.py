@@ -35,7 +35,7 @@ def refuse_newcomers(node: Node, disks: Sequence[DataDisk], own: Sequence[int]) 
         refuse(node, disk.directory, using(disk.directory, own))
         if writer := disk.other_writer:
             raise Refused(
-                f"{writer} wrote to {disk.directory} during the run, so {node.name} kept its power.",
+                f"{writer} wrote to {disk.directory} during the run, so {node.name} did not lose power.",
                 "Run again while only the node writes there.",
             )
 
