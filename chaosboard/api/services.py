@@ -12,7 +12,6 @@ from apps.monitors import services as monitoring
 from apps.targets import _uses, services
 from apps.targets.models import Node, Target
 from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.experiments import Message
 from chaosboard.api.lists import page_or_all
 from engine.drivers import selectors
 from engine.errors import BadInput, Problem
@@ -220,16 +219,28 @@ def update(request: HttpRequest, pk: int) -> Any:
     return _save(request, get_object_or_404(_all(), pk=pk))
 
 
-@router.delete(
-    "/{int:pk}",
-    response={204: None, 200: Message},
-    summary="Delete a service; 200 names the experiments that still need it",
-)
+class ServiceUse(Schema):
+    type: str  # experiment, schedule or journey
+    name: str
+    role: str
+
+
+class ServiceUses(Schema):
+    uses: list[ServiceUse]
+    by_other_teams: int
+
+
+@router.get("/{int:pk}/uses", response=ServiceUses, summary="List what would break without a service")
+def list_uses(request: HttpRequest, pk: int) -> Any:
+    uses = _uses.of(get_object_or_404(_all(), pk=pk))
+    listed = [{"type": use.noun, "name": use.name, "role": use.role} for use in uses.listed]
+    return {"uses": listed, "by_other_teams": uses.hidden}
+
+
+@router.delete("/{int:pk}", response={204: None}, summary="Delete a service that is not in use")
 def delete(request: HttpRequest, pk: int) -> Any:
-    target = get_object_or_404(_all(), pk=pk)
-    uses = _uses.of(target)
-    services.delete_target(target)
-    return Status(200, {"message": uses.after_deleting(target)}) if uses else Status(204, None)
+    services.delete_target(get_object_or_404(_all(), pk=pk))
+    return Status(204, None)
 
 
 @router.post("/{int:pk}/check", response=ServiceCheck, summary="Test the connection, drivers and leader")

@@ -75,10 +75,14 @@ def test_an_earlier_version_does_not_count(store, admin_client) -> None:
     assert admin_client.delete(f"/api/v1/services/{store.pk}").status_code == 204
 
 
-def test_the_api_names_what_it_broke(store, admin_client) -> None:
+def test_the_api_lists_the_uses_and_deletes_with_its_released_status(store, admin_client) -> None:
     factories.experiment(watch=["db"])
-    answer = admin_client.delete(f"/api/v1/services/{store.pk}")
-    assert answer.json() == {"message": "db deleted. This affects experiment “one node pauses”."}
+    use = {"type": "experiment", "name": "one node pauses", "role": "watches db"}
+    assert admin_client.get(f"/api/v1/services/{store.pk}/uses").json() == {
+        "uses": [use],
+        "by_other_teams": 0,
+    }
+    assert admin_client.delete(f"/api/v1/services/{store.pk}").status_code == 204
 
 
 def test_the_experiments_of_other_teams_are_only_counted(store) -> None:
@@ -89,6 +93,7 @@ def test_the_experiments_of_other_teams_are_only_counted(store) -> None:
     Target.objects.filter(pk=store.pk).update(team=blue)
     teams.set_role(user := factories.user(role=None), Role.OWNER, blue)
     client = client_of(user)
+    assert client.get(f"/api/v1/services/{store.pk}/uses").json() == {"uses": [], "by_other_teams": 2}
     for text in (confirmation(client, store), client.post(f"/services/{store.pk}/delete/", follow=True).text):
         assert "2 uses by other teams" in text
         assert "crimson" not in text
