@@ -186,9 +186,7 @@ class Recovery(JsonObject):
         False
     )
     at_least: Annotated[float | None, "the part of a recovery time in doubt that is certain"] = None
-    held_back: Annotated[
-        float, "the part of `uncertainty` in which a silent service got fewer checks"
-    ] = 0.0
+    held_back: Annotated[float, "the part of `uncertainty` in which a silent service got fewer checks"] = 0.0
 
     @property
     def interval(self) -> float:
