@@ -36,14 +36,14 @@ def parameters_of(driver: str, port: int, folder: Path) -> Json:
     process = {"port": port}
     known: dict[str, Json] = {
         "process": process,
-        "lab": process,
-        "linked": process,
+        "lab": process | {"lab": "absent"},
+        "linked": process | {"doors": [f"127.0.0.2:{port} -> 127.0.0.3:{port}"]},
         "ssh": {"host": "127.0.0.1", "port": port, "local": {"process": process}},
         "agent": {"host": "absent", "local": {"process": process}},
         "docker": {"container": "absent", "base_url": f"unix://{folder}/absent"},
         "kubernetes": {"pod": "absent"},
         "systemd": {"unit": "chaosboard-absent.service"},
-        "toxiproxy": {"proxy": "absent", "api": f"http://127.0.0.1:{port}"},
+        "toxiproxy": {"proxy": "absent", "api": f"127.0.0.1:{port}"},
     }
     return known.get(driver, {})
 

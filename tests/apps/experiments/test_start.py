@@ -16,6 +16,7 @@ from apps.targets.models import Environment, Target
 from tests.apps.experiments.conftest import kill_document, make_target
 from tests.apps.experiments.test_templates import sent
 from tests.support.faults import power_scene
+from tests.support.harness.root import needs_root
 from tests.support.rows import factories
 from tests.support.servers.addresses import state
 
@@ -226,7 +227,7 @@ def test_a_power_failure_of_an_application_without_a_data_check_asks_for_a_journ
     assert "workload" not in Recipe.of(response.context["form"]).document("")
 
 
-@pytest.mark.slow
+@needs_root
 def test_the_plan_of_a_power_failure_names_the_directory(ada, tmp_path):
     with power_scene.serving(tmp_path, "careful") as scene:
         service = services.save_target(scene.service, force=True)
