@@ -53,7 +53,7 @@ class Memory(Driver):
             os.close(folder)
 
     def capture(self, node: Node) -> Captured:
-        return {"node": node.name}
+        return {"node": node.name, "may_answer_when_down": True}  # a simulated fault stops no real server
 
     def signal(self, captured: Captured, signal: str) -> None:
         self.stop(captured, 0.0)
