@@ -1,6 +1,9 @@
 """The decision for one fault, from what the fault does and from the evidence about its store."""
 
+from contextlib import suppress
 from typing import NamedTuple
+
+import psutil
 
 from engine import faults, kinds
 from engine.assessment import questions
@@ -9,14 +12,18 @@ from engine.assessment.questions import Trait
 from engine.clients import REGISTRY as CLIENTS
 from engine.clients._usage import NOT_ASKED, Volatile, volatility_of
 from engine.drivers import _next_start
+from engine.drivers._local import node_pids
+from engine.errors import EngineError
 from engine.experiment.compatibility import lacks_requests
 from engine.faults import Fault, FaultTrait
 from engine.host._processes import host_snapshot
+from engine.inspection import programs
 from engine.json_object import Json
 from engine.parameters import build
 from engine.target import Target
 
 SIMULATED = "memory"
+UNTYPED = "tcp"
 FOLLOWERS = {"followers", "one-follower"}
 # The data that each event can destroy
 FOLLOWER_ENDS = (Volatile.ANY_NODE,)
@@ -38,8 +45,10 @@ def is_store(service: Target) -> bool:
 def why_at_risk(service: Target, question: str, entry: Json, *, live: bool) -> str:
     """Returns a sentence unless the data in `service` is known to survive this entry of an experiment's `faults`."""
     name = next((key for key in entry if key in faults.REGISTRY), "")
-    if not (name and is_store(service)):
+    if not name:
         return ""
+    if not is_store(service):
+        return _why_untyped(service, live) if service.kind == UNTYPED and _ending(name) else ""
     fault, verb = build(faults.REGISTRY.get(name), entry[name]), _ending(name)
     if FaultTrait.DROPS_UNSYNCED in fault.traits:
         return "It discards all that is not synced to disk."
@@ -56,6 +65,19 @@ def why_at_risk(service: Target, question: str, entry: Json, *, live: bool) -> s
     if running.volatile in endangered:
         return running.why
     return _why_empty(service, live) if running.without_files in endangered else ""
+
+
+@host_snapshot.once
+def _why_untyped(service: Target, live: bool) -> str:
+    """A store that was added without its type can't be asked about its data. Its program or its port shows it."""
+    for node in service.nodes:
+        program = ""
+        with suppress(EngineError, psutil.Error):  # it runs on another host, or is down
+            program = psutil.Process(node_pids.pids_of(node)[0]).name() if live else ""
+        kind = programs.kind_of([program]) or programs.kind_at(node.own_endpoint[1])
+        if kind in CLIENTS and kind != "http":
+            return f"{node.name} seems to run {kind}, but its data can't be checked with the type {UNTYPED}."
+    return ""
 
 
 def _why_too_many(fault: Fault, service: Target) -> str:

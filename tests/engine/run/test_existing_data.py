@@ -85,6 +85,13 @@ def test_the_older_questions_need_consent_to_kill_a_redis_without_persistence(tm
         assert not ending(planned(server.service(options={"read_from": "replica"})))
 
 
+def test_a_redis_that_was_added_with_the_type_tcp_needs_consent_too(tmp_path):
+    with closing(Redis(tmp_path, "")) as server:
+        plan = planned(Target.from_dict(server.document() | {"kind": "tcp"}))
+        assert not ending(plan)
+        assert "n1 seems to run redis" in reasons(plan)["node-killed"]
+
+
 def test_redis_needs_an_append_only_file_at_its_next_start_too(tmp_path):
     with closing(Redis(tmp_path, "")) as server:
         server.client.config_set("appendonly", "yes")
