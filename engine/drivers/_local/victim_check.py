@@ -68,7 +68,8 @@ def _why_not_in_its_network(node: Node, name: str, pids: Sequence[int]) -> str:
         own = networks.addresses(f"/proc/{pids[0]}/ns/net")
     except (EngineError, OSError):  # only root may enter another network
         return ""
-    if not (ips := address_owners.ips_of(host)):
+    ips = address_owners.ips_of(host)
+    if not (ips and own):  # the name is known only elsewhere, or the network is still being set up
         return ""
     if ips.isdisjoint(own):
         return f"{node.name} is at {host}, but {name} is in a network without that address. {REMEDY}"
