@@ -81,9 +81,10 @@ def postgres(folder: Path) -> Iterator[Scenes]:
     """Revokes the user's rights to change its tables and to take a lock."""
     with lab_postgres._running(Postgres(nodes=1)) as cluster:
         port = cluster.nodes[0].port
+        turn = threading.Lock()  # PostgreSQL rejects concurrent changes of one function's rights
 
         def order(statements: str) -> None:
-            with connect("127.0.0.1", port) as connection:
+            with turn, connect("127.0.0.1", port) as connection:
                 connection.execute(statements)
 
         lock = "EXECUTE ON FUNCTION pg_try_advisory_lock(bigint)"
