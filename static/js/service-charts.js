@@ -99,7 +99,9 @@ class ServiceCharts {
     for (const slot of part.querySelectorAll('[data-slot]')) this.card.querySelector(`[data-slot=${slot.dataset.slot}]`).replaceWith(slot)
     if (focused) document.getElementById(focused)?.focus({ preventScroll: true })
     this.data = JSON.parse(part.getElementById('chart-data').textContent)
-    const pause = Math.max(this.data.width / 2, Math.min(Math.max(this.card.dataset.every, REFRESH.least), REFRESH.most))
+    // Before its first check is stored, a new service has the wide points of the whole period.
+    const untilNextPoint = this.data.checked.length ? this.data.width / 2 : 0
+    const pause = Math.max(untilNextPoint, Math.min(Math.max(this.card.dataset.every, REFRESH.least), REFRESH.most))
     this.due = Date.now() + Math.min(pause, REFRESH.ofLongPeriods) * 1000
     tellTimes()
     this.draw()
