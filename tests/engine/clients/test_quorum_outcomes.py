@@ -83,6 +83,8 @@ async def test_a_stream_that_is_not_found_is_no_empty_one(system: Cluster, what:
     dataset = await prepared(system.document(), what)
     await call(dataset, *write)
     assert await call(dataset, "read", None, write[2], last=True) in (7, [7])
+    with suppress(Unknown):  # a busy cluster may answer late, so a run repeats its removal too
+        await dataset.remove()
     await dataset.remove()
     with pytest.raises(Failed, match="stream not found"):
         await call(dataset, "read", None, write[2])
