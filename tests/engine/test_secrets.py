@@ -195,17 +195,22 @@ async def test_logs_false_keeps_answers_out_of_errors(
 
 @pytest.mark.parametrize("logs", [True, False])
 async def test_logs_false_keeps_the_text_of_grpc_and_of_a_command_out_of_errors(logs: bool) -> None:
+    async def expect_text(name: str, port: int, **params: object) -> None:
+        (node,) = service(f"127.0.0.1:{port}", logs=logs).nodes
+        session = probes.REGISTRY.get(name)(**params).session(node)
+        error = (await session.look()).error
+        await session.close()
+        assert (bool(error), "lena" in error) == (True, logs), error
+
+    # The child of a fork can abort while a gRPC server runs in this process.
+    await expect_text("command", 1, command=["sh", "-c", "echo lena; exit 1"])
     check = grpc.unary_unary_rpc_method_handler(lambda _, call: call.abort(grpc.StatusCode.INTERNAL, "lena"))
     handler = grpc.method_handlers_generic_handler("grpc.health.v1.Health", {"Check": check})
     health = grpc.server(ThreadPoolExecutor(1), [handler])
-    (node,) = service(f"127.0.0.1:{health.add_insecure_port('127.0.0.1:0')}", logs=logs).nodes
+    port = health.add_insecure_port("127.0.0.1:0")
     health.start()
     try:
-        for name, params in (("grpc", {}), ("command", {"command": ["sh", "-c", "echo lena; exit 1"]})):
-            session = probes.REGISTRY.get(name)(**params).session(node)
-            error = (await session.look()).error
-            await session.close()
-            assert (bool(error), "lena" in error) == (True, logs), error
+        await expect_text("grpc", port)
     finally:
         health.stop(None).wait()
 
