@@ -92,7 +92,7 @@ def test_a_manager_stays_blocked_when_it_reconnects_and_when_its_server_is_down(
     assert all([one.manager.reaches(one.port), two.manager.reaches(ETCD), etcd.reaches(one.api)])
 
     one.server.kill()
-    time.sleep(1.2)
+    time.sleep(1.2)  # it looks twice more, and now finds no server
     assert one.manager.is_cut_from(ETCD)
     one.manager.kill()
     one.start_manager()
