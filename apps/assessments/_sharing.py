@@ -11,8 +11,14 @@ TABLE: Table = {
     **result_fields.TABLE,
     result.Report: Fields(
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
-        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store left_behind state",
+        "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store left_behind state "
+        "tests is_list",
         signed_in="calls coverage_table",
+    ),
+    result.ResultOfTest: Fields(
+        "service dependency question title verdict run findings is_answered recovery_time has_recovered lost "
+        "written",
+        signed_in="text",
     ),
     result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),
     result.Finding: Fields(
@@ -33,7 +39,7 @@ TABLE: Table = {
     result.Answer: Fields(
         "question impact availability p50 recovery run fault lasting step lost duplicated partial wrong"
     ),
-    plan_parts.NotTested: Fields("service dependency question reason remedy action unmarked"),
+    plan_parts.NotTested: Fields("service dependency question reason remedy action unmarked experiment"),
     result.Arrow: Fields("service dependency declared measured journeys"),
     result.Cleared: Fields(
         "step kinds journeys effects cut_after only_effects dependency calls entries other_than "
@@ -54,11 +60,11 @@ TABLE: Table = {
     plan_parts.Plan: Fields(
         "entry steps not_tested duration services journeys repairs fail_on shortest longest "
         "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline verifies "
-        "store"
+        "store is_list experiments"
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
-        "longest max_duration only_after deletes_pods_of writes_data may_lose_data risks_data_of",
+        "longest max_duration only_after deletes_pods_of writes_data may_lose_data risks_data_of version",
         signed_in="notes",
     ),
     plan_parts.Service: Fields(

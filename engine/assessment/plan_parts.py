@@ -2,7 +2,7 @@
 
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 from engine import faults
 from engine.experiment.until import Until
@@ -24,6 +24,7 @@ CHECK = "(check)"  # the key of the step that tells whether the application work
 CALLS, EACH_CALL = "calls", "(calls)"  # the question that fails each call, and the key of its step
 HELD_CALLS = "(timeouts)"  # the key of the step that holds one call of each arrow
 OF_ALL_ARROWS = (EACH_CALL, HELD_CALLS)
+EXPERIMENT = "experiment"  # stands in for the question of a step that runs a saved experiment
 # What a page can offer for a fault that was not tested
 CONTINUE, JOURNEY, DRIVER, DEPENDENCY, SETTINGS = "continue", "journey", "driver", "dependency", "settings"
 SAFER_CLIENT = " with a safer client"  # ends the key of a step that repeats a loss with other client options
@@ -54,6 +55,14 @@ def active_limit(fault: Json) -> float:
     """Returns the seconds for which a planned fault can be active, without its wait for the first call."""
     until = Until.read(fault["until"]) if "until" in fault else Until()
     return (not until.healthy and until.at_most) or units.parse(fault["for"], "duration")
+
+
+class Place(NamedTuple):
+    """Identifies the test that asks a question. `service` is the caller, or else the same as `dependency`."""
+
+    service: str
+    dependency: str
+    question: str
 
 
 @dataclass(frozen=True)
@@ -167,6 +176,12 @@ class Step(JsonObject):
     notes: Annotated[
         tuple[str, ...], "what its faults take, such as the data directories of a power failure"
     ] = ()
+    version: Annotated[int, "of a saved experiment in the dashboard: the id of the version that runs"] = 0
+
+    @property
+    def is_experiment(self) -> bool:
+        """Whether it runs a saved experiment. Its `document` then only names the faults."""
+        return self.asked == (EXPERIMENT,)
 
     @property
     def is_repeat(self) -> bool:
@@ -291,6 +306,7 @@ class NotTested(JsonObject):
         str, "the remedy as a word, such as continue, journey, driver, dependency or settings; may be empty"
     ] = field(default="", compare=False)
     unmarked: Annotated[str, "the service that must be marked as stateless for this test; may be empty"] = ""
+    experiment: Annotated[str, "the name of the saved experiment that can't run; empty for a question"] = ""
 
 
 @dataclass(frozen=True)
@@ -385,6 +401,15 @@ class Plan(JsonObject):
     )
     verifies: Annotated[Verified | None, "its faults are repeated until luck is ruled out"] = None
     store: Annotated[StoreSetup | None, "null unless a workload can run on this type of entry service"] = None
+    is_list: Annotated[bool, "whether it runs tests of an application's list, which must all pass"] = False
+    experiments: Annotated[
+        tuple[Step, ...], "the saved experiments of that list. They run after `steps`"
+    ] = ()
+
+    @property
+    def all_steps(self) -> tuple[Step, ...]:
+        """The steps that ask questions, and then those that run saved experiments."""
+        return *self.steps, *self.experiments
 
     @property
     def is_only_of_store(self) -> bool:
@@ -398,7 +423,7 @@ class Plan(JsonObject):
 
     def step(self, key: str) -> Step:
         """The step or the part of a step with this key. Raises KeyError."""
-        steps = {step.key: step for step in (*self.steps, *self.repairs)}
+        steps = {step.key: step for step in (*self.all_steps, *self.repairs)}
         if key in steps:
             return steps[key]
         if (lossy := steps.get(key.removesuffix(SAFER_CLIENT))) and lossy.writes_data:

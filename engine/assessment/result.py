@@ -11,7 +11,7 @@ from typing import Annotated, Any, Self
 from engine.assessment import _old_formats, kinds, questions, rules
 from engine.assessment.cluster.result import StoreReport
 from engine.assessment.diagnosis import key_suffixes
-from engine.assessment.plan_parts import DEFECTS, FINDINGS, Case, NotTested, Trial
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, Case, NotTested, Place, Trial
 from engine.formats.json_object import JsonObject
 from engine.judge.result_parts import traced_calls
 from engine.records.verdict import Verdict
@@ -391,6 +391,29 @@ class LeftBehind(JsonObject):
 
 
 @dataclass(frozen=True)
+class ResultOfTest(JsonObject):
+    """What became of one test: a question about one service, or a saved experiment."""
+
+    service: Annotated[str, "the caller; the same as `dependency` for a fault on its own nodes"]
+    dependency: str
+    question: Annotated[str, "such as hanging; `experiment` for a saved experiment"]
+    title: Annotated[str, "the failure in words, or the name of the experiment"]
+    verdict: Annotated[Verdict, "`unknown` if it was inconclusive or did not run"] = Verdict.UNKNOWN
+    text: Annotated[str, "what it showed, or why it has no verdict; may be empty for a pass"] = ""
+    run: Annotated[str, "that gave the result; empty if it did not run"] = ""
+    findings: Annotated[tuple[str, ...], "the keys of those that its question showed"] = ()
+    is_answered: Annotated[bool, "whether its faults took effect, and were fully measured"] = False
+    recovery_time: Annotated[float | None, "from the injection; 0 without an outage, null if unknown"] = None
+    has_recovered: Annotated[bool, "false if the application was still broken when the run ended"] = True
+    lost: Annotated[int | None, "acknowledged writes; null if they were not checked"] = None
+    written: Annotated[int, "acknowledged writes whose loss would show"] = 0
+
+    @property
+    def place(self) -> Place:
+        return Place(self.service, self.dependency, self.question)
+
+
+@dataclass(frozen=True)
 class Report(JsonObject):
     """What the runs of an assessment have shown so far."""
 
@@ -427,6 +450,10 @@ class Report(JsonObject):
     store: Annotated[StoreReport | None, "null unless the entry service is a store or a cluster"] = None
     left_behind: Annotated[tuple[LeftBehind, ...], "what a person must still put right; nodes first"] = ()
     state: Annotated[str, "in an export of the dashboard: asked, running, waiting, stopped or done"] = ""
+    tests: Annotated[tuple[ResultOfTest, ...], "one for each question and each saved experiment"] = ()
+    is_list: Annotated[
+        bool, "whether it is about an application's list, and passes only if all `tests` do"
+    ] = False
 
     @property
     def closed_keys(self) -> list[str]:

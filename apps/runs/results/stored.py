@@ -22,6 +22,7 @@ from engine.experiment import Experiment
 from engine.formats.json_object import Json
 from engine.judge import recording, users
 from engine.judge.result import Result
+from engine.judge.users import writes
 from engine.records.events import Event
 from engine.target import Target
 
@@ -89,7 +90,7 @@ def backfill_certainty(run_ids: Sequence[int]) -> dict[int, Certainty]:
                     {**(row.run.result or {}), "verdict": row.verdict, "ending": row.ending}
                 )
                 if any(effect.stalled for journey in result.journeys for effect in journey.effects):
-                    row.lost_writes = metrics.lost_writes(result)  # earlier releases counted queued writes
+                    row.lost_writes = writes.count(result).lost  # earlier releases counted queued writes
                 row.certainty = by_run[row.pk] = certainty(row.run, result, row.lost_writes)
             with suppress(DatabaseError), transaction.atomic():
                 Figures.objects.filter(certainty__isnull=True).bulk_update(rows, ["certainty", "lost_writes"])

@@ -12,6 +12,7 @@ from apps.runs.scoring.certainty import certainty
 from apps.runs.scoring.outcomes import evidence as evidence
 from engine.experiment import Experiment
 from engine.judge.result import Result
+from engine.judge.users import writes
 from engine.target import TargetDocument
 
 
@@ -27,24 +28,12 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         "verdict": result.verdict.value,
         "ending": result.ending,
         **of_users(result),
-        "lost_writes": lost_writes(result),
-        "certainty": certainty(run, result, lost_writes(result)),
+        "lost_writes": (lost := writes.count(result).lost),
+        "certainty": certainty(run, result, lost),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
         "is_scheduled": run.trigger.startswith("schedule "),
     }
-
-
-def lost_writes(result: Result) -> int | None:
-    """The most that the workload or one effect of a journey has lost for certain."""
-    counts = [
-        effect.certainly_lost
-        for journey in result.journeys
-        for effect in journey.effects
-        if effect.acknowledged
-    ]
-    counts += [result.operations.lost] if result.operations and result.operations.acknowledged else []
-    return max((lost for lost in counts if lost is not None), default=None)
 
 
 def of_users(result: Result) -> dict[str, object]:

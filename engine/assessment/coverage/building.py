@@ -42,7 +42,7 @@ def table(plan: Plan, record: Record, history: Sequence[Observation], reading: R
         *_of_searches(plan, record),
         *_of_discarded_losses(record, reading),
     ]
-    if not (proven or history):
+    if not (proven or history) and (plan.steps or not plan.experiments):
         rows.append(planned.obstacle(plan, "No fault produced a result."))
     return Table(rows, measured.checks)
 

@@ -31,7 +31,7 @@ def left_out(plan: Plan) -> Iterator[CoverageRow]:
         yield replace(row_of(gap, LEFT_OUT), step=key)
     for place, key in excluded.items():
         yield CoverageRow(*place, LEFT_OUT, step=key, reason="Not selected.")
-    if _misses_all_calls(plan):
+    if not plan.is_list and _misses_all_calls(plan):
         yield obstacle(plan, "There are no calls to dependencies that can be tested.")
     if plan.store and plan.steps and not (plan.full or any(step.document["faults"] for step in plan.steps)):
         yield obstacle(plan, "No failure can be tested.")

@@ -10,6 +10,7 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import takewhile
 
 from engine.assessment.aftermath.growing_responses import slowed_request
 from engine.assessment.call_question import steps as each_call
@@ -36,10 +37,14 @@ ADD_CAPACITY = "Add capacity or use fewer journeys, then assess again."
 
 
 class Pacing:
-    """`tries` lack the runs that were refused for their load, and the rejections that faults have caused."""
+    """`tries` lack the runs that were refused for their load, and the rejections that faults have caused.
+
+    Saved experiments bring their own load and answer no question, so all tries from the first of them on are left out.
+    """
 
     def __init__(self, plan: Plan, tries: Sequence[Try]) -> None:
-        self.all_tries = tries
+        experiments = {step.key for step in plan.experiments}
+        self.all_tries = list(takewhile(lambda one: one.step not in experiments, tries))
         self.tries: list[Try] = []
         self.obstacle: tuple[str, str] | None = None  # reason and remedy, where no lower load is left to try
         self.has_changed = False  # by the latest run
@@ -56,7 +61,7 @@ class Pacing:
         self._is_well = True  # at the end of the latest run
         self._has_met_limit = False  # a rate limit has rejected some request
         self._has_exited = False  # then the capacity can't be measured
-        for one in tries:
+        for one in self.all_tries:
             with suppress(KeyError):
                 said = self.sentence
                 had_begun = self._has_begun

@@ -34,8 +34,8 @@ def slowed(plan: Plan, max_rate: float | None, check_interval: float) -> Plan:
 
 
 def has_load(step: Step) -> bool:
-    """False for a restart, which sends no requests."""
-    return bool(step.document.get("stored_journeys", True))
+    """False for a restart, which sends no requests, and for a saved experiment, which has its own load."""
+    return bool(step.document.get("stored_journeys", True)) and not step.is_experiment
 
 
 def _step(step: Step, probes: list[Json], before: float, now: float, check: float, limit: float) -> Step:

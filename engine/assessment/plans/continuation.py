@@ -37,8 +37,10 @@ def open_parts(plan: Plan, states: Sequence[str], not_tested: Sequence[NotTested
     """Returns the planned steps without their answered faults. The report tells which, so no run is read."""
     gaps = {(gap.service, gap.dependency, gap.question) for gap in not_tested}
     parts = (
-        step.only([q for q in step.asked if is_search(step) or (step.service, step.dependency, q) in gaps])
-        for step, state in zip(plan.steps, states or [OPEN] * len(plan.steps), strict=True)
+        step
+        if is_search(step) or step.is_experiment
+        else step.only([q for q in step.asked if (step.service, step.dependency, q) in gaps])
+        for step, state in zip(plan.all_steps, states or [OPEN] * len(plan.all_steps), strict=True)
         if state == OPEN
     )
     return [part for part in parts if part.questions]

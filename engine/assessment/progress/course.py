@@ -13,7 +13,7 @@ from engine.assessment.coverage import planned, single_calls
 from engine.assessment.diagnosis.stopped_effects import first_stop
 from engine.assessment.plan_parts import CHECK, CONTINUE, Plan, Step, Try
 from engine.assessment.plan_tuning import early_ends, order, quick
-from engine.assessment.progress import repeats
+from engine.assessment.progress import repeats, saved_experiments
 from engine.assessment.progress.course_record import MAX_FAILURES, Record, has_begun
 from engine.assessment.progress.question_answers import left_blocked, left_exited, stays_broken
 from engine.assessment.questions import is_search, next_search_step
@@ -55,22 +55,22 @@ def next_action(plan: Plan, tries: Sequence[Try], *, after_pause: bool = False) 
     record = Record(plan, tries)
     if stuck := _failed_rollbacks(record):
         return Action(DONE, text=f"Rollback failed: {stuck[0]}. Resolve that, then assess again.")
-    if record.runs and (ban := left_blocked(record.runs[-1][1])):
+    if record.all_runs and (ban := left_blocked(record.all_runs[-1][1])):
         return Action(DONE, text=f"{ban} Then assess again.")
     # `pacing` adapts the rate of test requests to what the application can take.
     pacing = record.pacing
     if pacing.obstacle:
         return Action(DONE, text=" ".join(pacing.obstacle))
-    if control := pacing.control():
+    if not record.later_runs and (control := pacing.control()):
         return Action(
             RUN,
             control,
             "Runs the same load without a fault, to distinguish a rate limit from load shedding.",
         )
-    if check := pacing.capacity_check():
+    if not record.later_runs and (check := pacing.capacity_check()):
         return Action(RUN, check, f"Measures the capacity again: {pacing.slowed}.")
     action = _repair_or_next_test(plan, record)
-    if action.step is None:
+    if action.step is None or action.step.is_experiment:
         return action
     if after_pause and is_restart(action.step):
         return Action(RUN, pacing.paced(plan.step(CHECK)))
@@ -133,10 +133,18 @@ def _has_defect(plan: Plan, record: Record) -> bool:
 
 def _failed_rollbacks(record: Record) -> list[str]:
     """Returns the description of each fault whose rollback has failed."""
-    return [fault.line for _, result in record.runs for fault in result.faults if fault.state == "stuck"]
+    return [fault.line for _, result in record.all_runs for fault in result.faults if fault.state == "stuck"]
 
 
 def _next_test(plan: Plan, record: Record) -> Action:
+    """Returns the next question, then the next saved experiment, and at last DONE."""
+    action = Action(DONE) if record.later_runs else _next_question(plan, record)
+    if action.kind == DONE and (experiment := saved_experiments.next_step(plan, record.later_runs)):
+        return Action(RUN, experiment)
+    return action
+
+
+def _next_question(plan: Plan, record: Record) -> Action:
     """Returns the next step with an open question, then repeats and searches, and at last DONE.
 
     Repeats come after all other faults, since one of those often confirms the same finding.
@@ -191,7 +199,7 @@ def _needed_repair(plan: Plan, record: Record) -> Action | None:
 
     Returns None if the application works, and DONE if it fails even without faults.
     """
-    runs = [(step, result) for step, result in record.runs if result.ending in ENDINGS]
+    runs = [(step, result) for step, result in record.all_runs if result.ending in ENDINGS]
     working = [i for i, (step, result) in enumerate(runs) if _shows_working_application(step, result)]
     last_working = runs[working[-1]] if working else None
     later_runs = runs[working[-1] + 1 :] if working else runs
@@ -294,7 +302,14 @@ def progress(plan: Plan, tries: Sequence[Try]) -> dict[str, str]:
             return OPEN
         return DONE if is_answered else SKIPPED
 
-    return {step.key: state(step) for step in plan.steps}
+    def state_of_experiment(step: Step) -> str:
+        if saved_experiments.is_open(step, record.later_runs):
+            return OPEN
+        results = (result for own, result in record.later_runs if own.key == step.key)
+        return DONE if any(map(saved_experiments.has_ended_by_itself, results)) else SKIPPED
+
+    of_questions = {step.key: state(step) for step in plan.steps}
+    return of_questions | {step.key: state_of_experiment(step) for step in plan.experiments}
 
 
 def open_rows(

@@ -64,7 +64,10 @@ def _needed_person(later: Sequence[tuple[Step, Result]]) -> bool:
 
 
 class Record:
-    """Tries of steps that the plan lacks are left out."""
+    """Tries of steps that the plan lacks are left out.
+
+    `runs` end where the first saved experiment begins. `later_runs` are that one and all after it.
+    """
 
     def __init__(self, plan: Plan, tries: Sequence[Try]) -> None:
         self._plan = plan
@@ -75,9 +78,11 @@ class Record:
             with suppress(KeyError):
                 self.runs.append((plan.step(one.step), one.result))
                 self.tries.append(one)
+        self.later_runs = [(plan.step(one.step), one.result) for one in tries[len(self.pacing.all_tries) :]]
+        self.all_runs = [*self.runs, *self.later_runs]
         # by service: its other nodes run the same program, and a step may choose any of them
         self.failed_starts = {
-            start.service: start.text for _, run in self.runs for start in run.failed_starts
+            start.service: start.text for _, run in self.all_runs for start in run.failed_starts
         }
         self._asked: dict[tuple[str, str], Asked] = {}
         self._breaking: list[_Break] = []

@@ -195,6 +195,7 @@ class Question:
     """Something that can happen to a service. The docstring of a subclass is its entry in the manual."""
 
     circumstance: ClassVar[str] = "while {dependency} failed"
+    failure: ClassVar[str] = ""  # the title of its test, with {dependency} and perhaps {caller}
     if_missed: ClassVar[str] = (
         ""  # why it is not tested if its fault finds nothing to hit; "" if that is an answer
     )

@@ -33,6 +33,7 @@ class Calls(Question):
     """
 
     circumstance = "when a call to {dependency} failed"
+    failure = "Each call of a request fails"
     order = 5
     traits = Trait.ONE_CALL
 

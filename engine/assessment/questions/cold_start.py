@@ -23,6 +23,7 @@ class ColdStart(Question):
     """
 
     circumstance = "after a start without {dependency}"
+    failure = "{caller} starts without {dependency}"
     order = 88
     own_step = "Start of {caller} without {dependency}"
     traits = Trait.STARTS_CALLER

@@ -18,6 +18,7 @@ class ConsumerKilled(Question):
     """
 
     circumstance = "when the consumer was killed while {dependency} was down"
+    failure = "{caller} crashes while {dependency} is down"
     order = 87
     own_step = "Kill of {caller} without {dependency}"
     traits = Trait.INTERRUPTS_JOBS

@@ -28,6 +28,7 @@ class Deploy(Question):
     """
 
     circumstance = "when {dependency} was restarted gracefully"
+    failure = "{dependency} is deployed again"
     order = 85  # after the kills, whose lost jobs would else be counted for it
     of_nodes = True
     traits = Trait.DEPLOYS

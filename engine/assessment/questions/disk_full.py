@@ -13,6 +13,7 @@ class DiskFull(Question):
     """
 
     circumstance = "while the disk of {dependency} was full"
+    failure = "The disk of {dependency} is full"
     order = 58
     of_nodes = True
     own_step = "Full disk of {dependency}"

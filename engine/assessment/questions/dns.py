@@ -11,6 +11,7 @@ class Dns(Question):
     """
 
     circumstance = "while the name of {dependency} did not resolve"
+    failure = "The name of {dependency} does not resolve"
     if_missed = "{caller} made no lookup of {dependency}"
     order = 47
     traits = Trait.UNAVAILABLE | Trait.BRIEF

@@ -24,6 +24,7 @@ class Down(Question):
     """
 
     circumstance = "while {dependency} was down"
+    failure = "{dependency} is down"
     order = 40
     traits = Trait.UNAVAILABLE | Trait.REFUSES
 

@@ -10,6 +10,7 @@ class Errors(Question):
     """
 
     circumstance = "while {dependency} answered with errors"
+    failure = "{dependency} answers with errors"
     order = 20
     traits = Trait.UNAVAILABLE | Trait.BRIEF
     needs_time = False

@@ -17,6 +17,7 @@ class FrozenNode(Question):
     """
 
     circumstance = "while a node of {dependency} was frozen"
+    failure = "A node of {dependency} freezes"
     order = 55  # before any restart, after which a balancer may avoid the node anyway
     of_nodes = True
     traits = Trait.WAITS | Trait.FREEZES_NODE

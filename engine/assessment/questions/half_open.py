@@ -12,6 +12,7 @@ class HalfOpen(Question):
     """
 
     circumstance = "after connections to {dependency} went silent"
+    failure = "Connections to {dependency} go silent"
     order = 15  # while pools are small
     traits = Trait.WAITS | Trait.BREAKS_CONNECTIONS | Trait.SILENCES_OPEN
 

@@ -8,6 +8,7 @@ class Hanging(Question):
     """
 
     circumstance = "while {dependency} hung"
+    failure = "{dependency} hangs"
     order = 30
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT
 

@@ -14,6 +14,7 @@ class IdleReset(Question):
     """
 
     circumstance = "after {dependency} dropped idle connections"
+    failure = "{dependency} drops idle connections"
     order = 45  # after `down`, which has emptied the pools that `hanging` filled
     traits = Trait.BREAKS_CONNECTIONS
     needs_time = False

@@ -14,6 +14,7 @@ class LeaderCutOff(LeaderPartition):
     """
 
     circumstance = "when the leader of {dependency} was cut off from its replicas and killed"
+    failure = "The leader of {dependency} is cut off and crashes"
     order = 85
     of_cluster = False
     of_nodes = True

@@ -13,6 +13,7 @@ class LeaderDemoted(Question):
     """
 
     circumstance = "after the leader of {dependency} became a follower"
+    failure = "The leader of {dependency} becomes a follower"
     order = 90
     of_nodes = True
     traits = Trait.ENDS_NODE | Trait.HITS_LEADER | Trait.DEMOTES

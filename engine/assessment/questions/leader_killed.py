@@ -12,6 +12,7 @@ class LeaderKilled(LeaderCrash):
     """
 
     circumstance = "when the leader of {dependency} was killed"
+    failure = "The leader of {dependency} crashes"
     order = 80
     of_cluster = False
     of_nodes = True

@@ -13,6 +13,7 @@ class LeaderSilent(LeaderFreeze):
     """
 
     circumstance = "while the leader of {dependency} was frozen"
+    failure = "The leader of {dependency} freezes"
     order = 82
     of_cluster = False
     of_nodes = True

@@ -18,6 +18,7 @@ class Locked(Question):
     """
 
     circumstance = "while writes to {dependency} waited for a lock"
+    failure = "Writes to {dependency} wait for a lock"
     order = 54
     of_nodes = True
     traits = Trait.WAITS | Trait.SILENT | Trait.LOCKS

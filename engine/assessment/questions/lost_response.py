@@ -13,6 +13,7 @@ class LostResponse(Question):
     """
 
     circumstance = "while responses of {dependency} were lost"
+    failure = "Responses of {dependency} are lost"
     order = 50
     traits = Trait.WAITS | Trait.LOSES_RESPONSES
     needs_time = False

@@ -20,6 +20,7 @@ class Moved(Question):
     """
 
     circumstance = "after {dependency} moved to a new address"
+    failure = "{dependency} moves to a new address"
     order = 48
     traits = Trait.MOVES
 

@@ -14,6 +14,7 @@ class NodeKilled(Question):
     """
 
     circumstance = "when a node of {dependency} was killed"
+    failure = "A node of {dependency} crashes"
     order = 70
     of_nodes = True
     traits = Trait.ENDS_NODE | Trait.KILLS

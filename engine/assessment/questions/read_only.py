@@ -22,6 +22,7 @@ class ReadOnly(Question):
     """
 
     circumstance = "after {dependency} had refused writes for a moment"
+    failure = "{dependency} refuses writes"
     if_missed = "No write of {caller} met a read-only connection to {dependency}"
     order = 52
     own_step = "Read-only {dependency} for {caller}"

@@ -13,6 +13,7 @@ class ReplicaLag(Question):
     """
 
     circumstance = "while the replicas of {dependency} lagged"
+    failure = "The replicas of {dependency} lag"
     order = 56
     of_nodes = True
     traits = Trait.LAGS

@@ -14,6 +14,7 @@ class Restart(Question):
     """
 
     circumstance = "when {dependency} restarted"
+    failure = "{dependency} restarts"
     order = 60
     of_nodes = True
     traits = Trait.ENDS_NODE

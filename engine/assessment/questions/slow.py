@@ -8,6 +8,7 @@ class Slow(Question):
     """
 
     circumstance = "while {dependency} was slow"
+    failure = "{dependency} is slow"
     order = 10
     traits = Trait.WAITS
     needs_time = False

@@ -17,6 +17,7 @@ class Throttled(Question):
     """
 
     circumstance = "while {dependency} throttled its callers"
+    failure = "{dependency} throttles calls"
     order = 22
     traits = Trait.UNAVAILABLE | Trait.THROTTLES | Trait.BRIEF
     needs_time = False

@@ -18,6 +18,7 @@ class Timeouts(Question):
     """
 
     circumstance = "while a call to {dependency} hung"
+    failure = "One call to each dependency hangs"
     order = 3
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT | Trait.HOLDS_ONE_CALL
 

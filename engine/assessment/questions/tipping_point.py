@@ -12,6 +12,7 @@ class TippingPoint(Search):
     after the stall.
     """
 
+    failure = "{dependency} stalls under rising load"
     order = 90
     traits = Trait.RAISES_LOAD
 

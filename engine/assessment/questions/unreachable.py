@@ -9,6 +9,7 @@ class Unreachable(Question):
     """
 
     circumstance = "while {dependency} was unreachable"
+    failure = "{dependency} is unreachable"
     order = 25  # before `hanging`, which leaves pools so full that they open no new connection
     traits = Trait.WAITS | Trait.UNAVAILABLE | Trait.SILENT | Trait.BLOCKS_CONNECTS
 

@@ -13,6 +13,7 @@ from engine.assessment.coverage import building, kind_states, planned
 from engine.assessment.coverage.table import Table
 from engine.assessment.diagnosis import rule_checks
 from engine.assessment.finding_evidence import recorded_evidence
+from engine.assessment.lists import results
 from engine.assessment.plan_parts import Plan, Try
 from engine.assessment.progress.course_record import Record
 from engine.assessment.reports import matrix
@@ -35,34 +36,33 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
         store = store_table.with_unselected(store, plan)
         findings = [safer_client.with_outcomes(finding, plan, record.runs, store) for finding in findings]
         findings = [pods.with_hook(finding, plan) for finding in findings]
-    if coverage.is_complete and store_words.has_tested_nothing(store):
+    if coverage.is_complete and not plan.is_list and store_words.has_tested_nothing(store):
         coverage = Table([*coverage.rows, planned.obstacle(plan, "No failure was tested.")], coverage.checks)
-    return concluded(
-        Report(
-            plan.entry,
-            tuple(
-                _with_waiting_call(recorded_evidence.explained(finding, every), calls) for finding in findings
-            ),
-            cells,
-            coverage.not_tested,
-            arrows=tuple(matrix.arrows(plan, cells)),
-            complete=coverage.is_complete,
-            unconfirmed=tuple(unconfirmed),
-            tested=coverage.tested,
-            pace=record.pacing.sentence,
-            max_rate=record.pacing.max_rate,
-            check_interval=record.pacing.check_interval,
-            kinds=kind_states.states(read, coverage, plan),
-            fail_on=plan.fail_on,
-            cleared=coverage.cleared,
-            calls=tuple(row.public() for row in calls),
-            coverage_table=coverage.rows,
-            budget=plan.budget,
-            clean_runs=clean_runs.of(every.checks),
-            store=store,
-            left_behind=left_behind.after([one.result for one in tries]),
-        )
+    without_tests = Report(
+        plan.entry,
+        tuple(_with_waiting_call(recorded_evidence.explained(finding, every), calls) for finding in findings),
+        cells,
+        coverage.not_tested,
+        arrows=tuple(matrix.arrows(plan, cells)),
+        complete=coverage.is_complete,
+        unconfirmed=tuple(unconfirmed),
+        tested=coverage.tested,
+        pace=record.pacing.sentence,
+        max_rate=record.pacing.max_rate,
+        check_interval=record.pacing.check_interval,
+        kinds=kind_states.states(read, coverage, plan),
+        fail_on=plan.fail_on,
+        cleared=coverage.cleared,
+        calls=tuple(row.public() for row in calls),
+        coverage_table=coverage.rows,
+        budget=plan.budget,
+        clean_runs=clean_runs.of(every.checks),
+        store=store,
+        left_behind=left_behind.after([one.result for one in tries]),
+        is_list=plan.is_list,
     )
+    tests = tuple(results.of_plan(plan, without_tests, every, tries))
+    return concluded(replace(without_tests, tests=tests))
 
 
 def _with_waiting_call(finding: Finding, table: Sequence[traced_calls.TracedCall]) -> Finding:
@@ -77,8 +77,12 @@ def _with_waiting_call(finding: Finding, table: Sequence[traced_calls.TracedCall
 
 def concluded(report: Report) -> Report:
     """The report with its verdict and headline. Findings that a baseline has don't count."""
-    has_gaps = report.not_tested and not store_words.share_tested(report.store)  # the summary has that count
-    untested = f" · {len(report.not_tested):,} not tested" if has_gaps else ""
-    otherwise = Verdict.HELD if report.complete else Verdict.UNKNOWN
-    verdict = Verdict.VIOLATED if any(map(report.fails_on, report.findings)) else otherwise
+    report = replace(report, tests=tuple(results.with_verdict(test, report) for test in report.tests))
+    verdicts = {test.verdict for test in report.tests} if report.is_list else set()
+    if Verdict.VIOLATED in verdicts or any(map(report.fails_on, report.findings)):
+        verdict = Verdict.VIOLATED
+    else:
+        verdict = Verdict.HELD if report.complete and Verdict.UNKNOWN not in verdicts else Verdict.UNKNOWN
+    is_counted = report.is_list or store_words.share_tested(report.store)  # the summary then has this count
+    untested = f" · {len(report.not_tested):,} not tested" if report.not_tested and not is_counted else ""
     return replace(report, verdict=verdict, headline=wording.summary(report) + untested)

@@ -1,16 +1,29 @@
+from collections import Counter
+
 from engine.assessment.cluster import words as store_words
 from engine.assessment.result import Report
 from engine.assessment.wording.habits import habits
 from engine.formats import text
+from engine.records.verdict import Verdict
 
 
 def summary(report: Report) -> str:
     """What a store survives and how many of its failures were tested, or else the numbers of findings."""
+    if report.is_list:
+        return _tests_passed(report)
     if not report.store:
         return _counts(report)
     unchecked = "" if report.store.has_checked_data else ", and no data was checked"
     outcome = store_words.sentence(report) or _counts(report) + unchecked
     return " · ".join(filter(None, [outcome, store_words.share_tested(report.store)]))
+
+
+def _tests_passed(report: Report) -> str:
+    """`5 of 8 tests passed, 1 failed, 2 without a result`."""
+    verdicts = Counter(test.verdict for test in report.tests)
+    others = {"failed": verdicts[Verdict.VIOLATED], "without a result": verdicts[Verdict.UNKNOWN]}
+    passed = f"{verdicts[Verdict.HELD]:,} of {text.count(len(report.tests), 'test')} passed"
+    return ", ".join([passed, *(f"{number:,} {words}" for words, number in others.items() if number)])
 
 
 def _counts(report: Report) -> str:

@@ -23,10 +23,10 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     _print_connection(plan)
     if plan.store and plan.store.client:
         print(f"The test data is written with {plan.store.client}.")
-    width = max((len(step.key) for step in plan.steps), default=0)
-    for number, step in enumerate(plan.steps, 1):
+    width = max((len(step.key) for step in plan.all_steps), default=0)
+    for number, step in enumerate(plan.all_steps, 1):
         print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {_asks(step)}")
-    if warnings := wording.warnings_of(plan.steps):
+    if warnings := wording.warnings_of(plan.all_steps):
         print("Warnings", *(f"  {warning}" for warning in warnings), sep="\n")
     _print_restarts(plan)
     if plan.not_tested:
@@ -35,7 +35,7 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
 
 
 def _asks(step: Step) -> str:
-    return step.title if step.writes_data else ", ".join(step.asked)
+    return step.title if step.writes_data or step.is_experiment else ", ".join(step.asked)
 
 
 def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
@@ -43,18 +43,18 @@ def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     gaps = f" · {len(plan.not_tested):,} not tested, see --dry-run" if plan.not_tested else ""
     print(_heading(plan) + gaps, *backends, *wording.budget_lines(plan.budget), sep="\n")
     _print_connection(plan)
-    if plan.steps and not plan.time_limit:
+    if plan.all_steps and not plan.time_limit:
         print(estimates.explanation())
-    if warnings := wording.warnings_of(plan.steps):
+    if warnings := wording.warnings_of(plan.all_steps):
         print(*warnings)
     _print_restarts(plan)
     print(flush=True)
 
 
 def _heading(plan: Plan) -> str:
-    faults = sum(len(step.document["faults"]) for step in plan.steps)
-    size = f"{text.count(len(plan.steps), 'step')} with {text.count(faults, 'fault')}"
-    return f"Assessment of {plan.entry}: {size}, {estimates.in_words(plan.steps, plan.time_limit)}"
+    faults = sum(len(step.document["faults"]) for step in plan.all_steps)
+    size = f"{text.count(len(plan.all_steps), 'step')} with {text.count(faults, 'fault')}"
+    return f"Assessment of {plan.entry}: {size}, {estimates.in_words(plan.all_steps, plan.time_limit)}"
 
 
 def _print_connection(plan: Plan) -> None:
@@ -73,7 +73,11 @@ def time_left(plan: Plan, tries: Sequence[Try], step: Step) -> float:
     """The expected seconds, before the run of `step`, which may repeat one that has its answer."""
     states, record = course.progress(plan, tries), Record(plan, tries)
     paced = record.pacing.plan
-    parts = (record.open_part(other) or other for other in paced.steps if states[other.key] == course.OPEN)
+    parts = (
+        other if other.is_experiment else record.open_part(other) or other
+        for other in paced.all_steps
+        if states[other.key] == course.OPEN
+    )
     ahead = {step.whole: paced.step(step.key).duration} | {part.whole: part.duration for part in parts}
     runs = []
     for one in tries:
@@ -95,7 +99,7 @@ def print_start(plan: Plan, tries: Sequence[Try], step: Step, why: str, *, verbo
 
 def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) -> str:
     """The step's number in the printed plan, or else how many steps have begun: they run in another order."""
-    wholes = [other.whole for other in plan.steps]
+    wholes = [other.whole for other in plan.all_steps]
     if step.whole not in wholes:
         return ""
     begun = {step.whole, *(earlier.whole for earlier, _ in Record(plan, tries).runs)}.intersection(wholes)
@@ -139,7 +143,7 @@ def print_outcome(step: Step, one: Try, *, verbose: bool = True) -> None:
         return
     if step.writes_data and step.questions and result.started:
         return  # `LiveProgress` prints its row
-    if not result.started or not step.questions:
+    if not result.started or not step.questions or step.is_experiment:
         print(f"{'':>12}{result.ending_reason or result.headline}", flush=True)
         return
     said = [

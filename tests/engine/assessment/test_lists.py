@@ -1,0 +1,130 @@
+"""A plan that is narrowed down to a list, its course, and the result of each test."""
+
+from dataclasses import replace
+
+import pytest
+
+from engine.assessment import Try
+from engine.assessment.lists import selection
+from engine.assessment.plan_parts import CHECK, DEFECTS, Place
+from engine.assessment.progress import course
+from engine.assessment.reports import baseline
+from engine.assessment.reports.reporting import concluded, report
+from engine.experiment import Experiment
+from engine.judge.result import Result
+from engine.records.causes import aborts
+from engine.records.verdict import Judgement, Verdict
+from tests.engine.assessment.test_recorded import recording
+from tests.support.records.assessed import BOTH, Taken, shop_plan, tried
+
+DB_DOWN, CACHE_DOWN = Place("api", "db", "down"), Place("api", "cache", "down")
+PASSED = Result(verdict=Verdict.HELD, ending="finished", headline="Recovered in 1 s")
+FAILED = Result(verdict=Verdict.VIOLATED, ending="finished", headline="Recovery took 9 s")
+BROKE_IT = replace(FAILED, evidence=(Judgement("recovery", Verdict.VIOLATED, ""),))
+NOT_STARTED = Result(ending_reason="api is not in steady state", started=False)
+SALE, NIGHT = "(experiment sale)", "(experiment night)"
+
+
+def saved(name):
+    faults = [{"for": "5s", "kill": {"nodes": "one"}}]
+    document = {"name": name, "target": "api", "steady_state": [{"probe": "tcp"}], "faults": faults}
+    return selection.experiment_step(Experiment.from_dict(document))
+
+
+def listed(*places, experiments=("sale", "night")):
+    return selection.narrowed(shop_plan(), places, [saved(name) for name in experiments])
+
+
+def drive(plan, results=None, changes=None):
+    """`results` has the results of each key in turn. Other experiments pass."""
+    keys, tries, results = [], [], results or {}
+    while (action := course.next_action(plan, tries)).step:
+        key, run = action.step.key, str(len(tries) + 1)
+        keys.append(f"wait {key}" if action.kind == course.WAIT else key)
+        assert len(keys) < 20, keys
+        if results.get(key):
+            tries.append(Try(key, run, results[key].pop(0)))
+        else:
+            tries.append(
+                Try(key, run, PASSED) if action.step.is_experiment else tried(plan, key, changes or {}, run)
+            )
+    return keys, report(plan, tries)
+
+
+def verdicts(found):
+    return {test.title: test.verdict.value for test in found.tests}
+
+
+def test_a_list_runs_only_its_questions_and_then_its_experiments():
+    keys, found = drive(listed(DB_DOWN, CACHE_DOWN))
+    assert keys == ["api -> db#down", "api -> cache#down", SALE, NIGHT]
+    assert verdicts(found) == dict.fromkeys(
+        ["db is down for api", "cache is down for api", "sale", "night"], "held"
+    )
+    assert (found.verdict, found.headline) == (Verdict.HELD, "4 of 4 tests passed")
+
+
+def test_a_failed_experiment_fails_the_list_and_is_not_repeated():
+    keys, found = drive(listed(), {SALE: [FAILED]})
+    assert keys == [SALE, NIGHT]
+    assert (found.verdict, found.headline) == (Verdict.VIOLATED, "1 of 2 tests passed, 1 failed")
+    assert drive(listed())[1].verdict is Verdict.HELD
+
+
+def test_only_the_test_that_showed_a_finding_fails():
+    changes = {"api -> cache#down": Taken(failing=BOTH)}
+    _, found = drive(listed(DB_DOWN, CACHE_DOWN, experiments=()), changes=changes)
+    db, cache = found.tests
+    assert (db.verdict, cache.verdict) == (Verdict.HELD, Verdict.VIOLATED)
+    assert (cache.text, cache.recovery_time) == (found.findings[0].text, 6.4)
+    known = baseline.compared(found, found)
+    assert (known.verdict, known.tests[1].verdict) == (Verdict.HELD, Verdict.HELD)
+
+
+def test_a_test_that_cannot_run_keeps_the_list_from_passing():
+    _, found = drive(
+        listed(DB_DOWN, Place("payments", "payments", "node-killed"), Place("api", "gone", "slow"))
+    )
+    assert [(test.title, test.text) for test in found.tests if test.verdict is Verdict.UNKNOWN] == [
+        ("A node of payments crashes", "payments has no driver Give its nodes a driver."),
+        ("gone is slow for api", f"{selection.NOT_PLANNED} {selection.TAKE_OFF}"),
+    ]
+    assert (found.verdict, found.headline) == (Verdict.UNKNOWN, "3 of 5 tests passed, 2 without a result")
+
+
+def test_no_experiment_begins_while_an_earlier_one_has_left_the_application_broken():
+    keys, found = drive(listed(DB_DOWN), {SALE: [BROKE_IT], CHECK: [NOT_STARTED, NOT_STARTED]})
+    assert keys == ["api -> db#down", SALE, CHECK, f"wait {CHECK}", f"wait {CHECK}", NIGHT]
+    assert (verdicts(found)["db is down for api"], found.findings) == ("held", ())
+
+
+@pytest.mark.parametrize(
+    ("ending", "reason", "runs"),
+    [
+        ("failed", "worker stopped responding", 2),
+        ("halted", "Halted by ada", 2),
+        ("aborted", aborts.by_person("ada"), 2),
+        ("aborted", aborts.by_condition("availability below 20%"), 1),
+        ("finished", "", 1),
+    ],
+)
+def test_an_experiment_is_repeated_only_if_it_was_interrupted(ending, reason, runs):
+    keys, _ = drive(listed(), {SALE: [Result(ending=ending, ending_reason=reason)]})
+    assert keys.count(SALE) == runs
+
+
+def test_an_experiment_that_never_starts_is_given_up():
+    keys, found = drive(listed(), {SALE: [NOT_STARTED] * 5})
+    assert keys == [SALE, CHECK, SALE, CHECK, NIGHT]
+    assert verdicts(found) == {"sale": "unknown", "night": "held"}
+
+
+@pytest.mark.parametrize(
+    "name", ["breaker", "celery-stops", "gunicorn-kills-worker", "subscriber-resumes", "subscriber-stops"]
+)
+def test_each_recorded_finding_belongs_to_a_test(name):
+    found = concluded(replace(report(*recording(name)), fail_on=DEFECTS))
+    assert {key for test in found.tests for key in test.findings} == {each.key for each in found.findings}
+    failed = [test for test in found.tests if test.verdict is Verdict.VIOLATED]
+    assert bool(failed) == bool(found.defects)
+    assert all(test.run and test.text for test in failed)
