@@ -15,6 +15,7 @@ SECTIONS = {
     "", "alerts", "approvals", "assessments", "attachments", "board", "changes", "consistency", "demo", "discovery",
     "experiments", "faults", "findings", "halt", "histories", "hurt", "notifications", "resume", "retention", "runs",
     "overview", "schedules", "search", "searches", "services", "shares", "tags", "undo", "incidents",
+    "applications",
 }  # fmt: skip
 PERSONAL = {"account", "logout", "weekly"}  # sections in which users change only what is theirs
 CHANGES_NOTHING = {  # although sent by POST
@@ -31,6 +32,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
     "runs/*/extend", "runs/*/note", "runs/approvals/*", "runs/approvals/*/refuse", "services/incidents/*/answer",
     "services/*/assess", "assessments/*/stop", "assessments/*/resume", "assessments/*/restart", "findings/*/again",
     "services/*/assess/watch", "findings/*/verify", "incidents/*/acknowledge", "incidents/*/note", "assessments/*/continue",
+    "applications/*/propose", "applications/*/run",
 }  # fmt: skip
 # ends of pages that only owners have a use for
 FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start")

@@ -75,6 +75,7 @@ INSTALLED_APPS = [
     "apps.status",
     "apps.histories",
     "apps.reports",
+    "apps.applications",
     "apps.weekly",
     "apps.live",
     "apps.dashboard",

@@ -13,6 +13,7 @@ from django.utils import timezone
 
 from apps.assessments import finding_list
 from apps.assessments import services as assessments
+from apps.assessments.lists import joining
 from apps.assessments.models import Assessment
 from apps.experiments import validity
 from apps.histories import services as histories
@@ -33,6 +34,7 @@ TICKS = (
     searches.tick,
     assessments.tick,
     finding_list.catch_up,
+    joining.catch_up,
     validity.check_oldest,
     runs.tick,
 )

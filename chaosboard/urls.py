@@ -24,6 +24,7 @@ urlpatterns = [
     path("consistency/", include("apps.histories.urls")),
     path("", include("apps.searches.urls")),
     path("", include("apps.assessments.urls")),
+    path("applications/", include("apps.applications.urls")),
     path("schedules/", include("apps.schedules.urls")),
     path("notifications/", include("apps.notifications.urls")),
     path("weekly/", include("apps.weekly.urls")),

@@ -8,6 +8,8 @@ class AssessmentsConfig(AppConfig):
 
     def ready(self) -> None:
         from apps.assessments import course, finding_list, keeping, services
+        from apps.assessments.lists import joining, results
+        from apps.experiments.services import ON_SAVE
         from apps.reports.trials import CORRECTIONS
         from apps.runs.controls.approvals import ON_ASSESSMENT
         from apps.runs.retention import NEEDED
@@ -18,6 +20,8 @@ class AssessmentsConfig(AppConfig):
         ON_ASSESSMENT.append(services.follow_approval)
         BEFORE_RUN.append(finding_list.adjust)
         ON_VERDICT.append(finding_list.store)
+        ON_VERDICT.append(results.store_run)
+        ON_SAVE.append(joining.follow_save)
         ON_CORRECTION.append(course.follow_correction)
         CORRECTIONS.append(finding_list.corrected)
         NEEDED.append(keeping.needed_runs)

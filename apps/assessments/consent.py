@@ -90,7 +90,11 @@ def refuse_after_lost_role(assessment: Assessment) -> None:
 def _keys_with_faults(assessment: Assessment) -> list[int]:
     """Returns the keys of the services on which the plan has faults or repairs."""
     with everything():
-        steps = [*assessment.plan["steps"], *assessment.plan["repairs"]]
+        steps = [
+            *assessment.plan["steps"],
+            *assessment.plan["repairs"],
+            *assessment.plan.get("experiments", ()),
+        ]
         names = {
             part.get("service") for step in steps for part in (step, *step["document"].get("faults", ()))
         }

@@ -14,11 +14,14 @@ from django.utils import timezone
 
 from apps.assessments import consent, findings, notices, scores
 from apps.assessments.finding_states import outcomes, repeats, sources
+from apps.assessments.lists import results
 from apps.assessments.models import Assessment, Attempt, Source
 from apps.assessments.planning import refuse_other_environment, refuse_unmarked
 from apps.assessments.steps import experiments, renamed
 from apps.audit.origin import acting
-from apps.runs.models import Halt, Run
+from apps.experiments import following
+from apps.experiments.models import Experiment, ExperimentVersion
+from apps.runs.models import LIST_RUN, Halt, Run, assessment_behind
 from apps.runs.services import request_run
 from engine.assessment import Plan, Step, Try
 from engine.assessment.plan_parts import CHECK
@@ -214,20 +217,16 @@ def _is_time_to_check(assessment: Assessment, last: Attempt | None) -> bool:
 def _start_step(assessment: Assessment, step: Step) -> None:
     """Queues a run for the step, and records it as an attempt. Raises Refused if the plan is out of date."""
     _refuse_deleted_services(assessment)
-    step = renamed.with_present_names(assessment, step)
-    if not assessment.options.get("allow_data_loss"):
-        refuse_unmarked(assessment.target, step)
     consent.refuse_after_lost_role(assessment)
+    trigger = f"{LIST_RUN}{assessment.pk}" if step.is_experiment else assessment.trigger_of_runs
     with acting(assessment.by, assessment.trigger_of_runs), in_run.preparing():
-        try:
-            experiment = experiments.of_step(assessment, step, assessment.by)
-        except BadInput as error:  # as after a change of the guard rails
-            raise Refused(f"The plan is out of date. {error.problems[0].message}", ANEW) from None
+        experiment = _saved_experiment(step) if step.is_experiment else _planned_experiment(assessment, step)
         refuse_other_environment(experiment.target, assessment.target)
         run = request_run(
             experiment,
             by=assessment.by,
-            trigger=assessment.trigger_of_runs,
+            trigger=trigger,
+            target_version=assessment.target_version,
             assessed=True,
             operator=assessment.operator,
             asked_at=assessment.since,
@@ -236,6 +235,27 @@ def _start_step(assessment: Assessment, step: Step) -> None:
     if step.questions and assessment.restart:
         assessment.restart = False
         assessment.save(update_fields=["restart"])
+
+
+def _planned_experiment(assessment: Assessment, step: Step) -> Experiment:
+    """Stores and returns the experiment of a step that chaosboard has planned. Raises Refused."""
+    step = renamed.with_present_names(assessment, step)
+    if not assessment.options.get("allow_data_loss"):
+        refuse_unmarked(assessment.target, step)
+    try:
+        return experiments.of_step(assessment, step, assessment.by)
+    except BadInput as error:  # as after a change of the guard rails
+        raise Refused(f"The plan is out of date. {error.problems[0].message}", ANEW) from None
+
+
+def _saved_experiment(step: Step) -> Experiment:
+    """Returns the experiment of the step. Raises Refused if it has changed, since the consent covers only the plan."""
+    planned = ExperimentVersion.objects.filter(pk=step.version, experiment__archived=False).first()
+    current = planned and following.follow_names(planned.experiment)
+    if not (planned and current and current.document_without_names == planned.document_without_names):
+        raise Refused(f"“{step.title}” was changed or deleted after the tests began.", "Run the tests again.")
+    experiment: Experiment = planned.experiment
+    return experiment
 
 
 def _refuse_deleted_services(assessment: Assessment) -> None:
@@ -283,6 +303,8 @@ def _read_new_results(assessment: Assessment) -> tuple[Plan, list[Try]]:
         _update_report_and_progress(assessment, plan, tries)
         assessment.save()
         unread.update(read=True)
+        if assessment.active:  # so that the application's page fills while its tests run
+            results.store_assessment(assessment, plan, Report.from_dict(assessment.report))
     return plan, tries
 
 
@@ -325,12 +347,14 @@ def _store_findings_and_score(assessment: Assessment) -> None:
     plan, tries = _read_new_results(assessment)
     findings.store(assessment, plan, tries)
     scores.store(assessment, plan, tries)
+    if tries:
+        results.store_assessment(assessment, plan, Report.from_dict(assessment.report))
 
 
 def follow_correction(run: Run) -> None:
     """Reads a run again whose missing writes have arrived, and withdraws the findings that it no longer shows."""
     with transaction.atomic():
-        assessment = Assessment.objects.select_for_update().filter(pk=run.assessment_id).first()
+        assessment = Assessment.objects.select_for_update().filter(pk=assessment_behind(run.trigger)).first()
         if assessment is None:
             return
         assessment.attempts.filter(run=run).update(read=False)

@@ -50,7 +50,8 @@ def store(assessment: Assessment, plan: Plan, tries: Sequence[Try]) -> None:
             rows[row.key] = row
     known = [row.shown for row in rows.values() if row.state != State.CLOSED]
     # One step alone can show the symptom of a known finding without its cause.
-    explained = {key for found in known for key in found.covers} if assessment.options["only"] else set()
+    is_partial = assessment.options["only"] or plan.is_list
+    explained = {key for found in known for key in found.covers} if is_partial else set()
     covered = {key for found in report.findings for key in found.covers}
     for found in report.findings:
         if found.key in rows or found.key not in explained:

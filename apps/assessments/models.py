@@ -10,6 +10,7 @@ from django.utils import timezone
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager
 from apps.assessments import veiled
+from apps.assessments.lists import models as lists  # noqa: F401 - Django finds them here
 from apps.reports.models import Link
 from apps.runs.models import ASSESSMENT
 from engine.assessment import result, rules
@@ -67,6 +68,13 @@ class Assessment(models.Model):
     finished_at = models.DateTimeField(null=True, help_text="when it was done or stopped")
     before_continue = models.JSONField(
         null=True, help_text="its result, while Continue waits for an approval"
+    )
+    is_list = models.BooleanField(default=False, db_default=False, help_text="whether its plan is one")
+    is_in_list = models.BooleanField(
+        default=False, db_default=False, help_text="whether its application's list has its results"
+    )
+    target_version = models.CharField(
+        max_length=100, blank=True, default="", db_default="", help_text="of the application under test"
     )
 
     objects = VisibleManager()

@@ -84,7 +84,8 @@ def refuse_new_risks(target: Target, plan: Plan, open_steps: Sequence[Step]) -> 
         rows = list(complete().filter(name__in={target.name, *(service.name for service in plan.services)}))
         services = [row.to_engine() for row in rows]
     guard = data_loss.Guard(plan.entry, services, is_allowed=False, live=_are_reachable(rows))
-    guard.refuse_new_risks([*open_steps, *plan.unasked_repairs])
+    planned = [step for step in open_steps if not step.is_experiment]  # a user has chosen those
+    guard.refuse_new_risks([*planned, *plan.unasked_repairs])
 
 
 def refuse_unmarked(entry: Target, step: Step) -> None:

@@ -59,7 +59,7 @@ def progress_of(assessment: Assessment) -> list[StepState]:
             step = plan.step(attempt.step)
             runs.setdefault(step.repeats if step.is_repeat else step.whole, []).append(attempt.run)
     found = []
-    for step, state in zip(plan.steps, assessment.states or [OPEN] * len(plan.steps), strict=True):
+    for step, state in zip(plan.all_steps, assessment.states or [OPEN] * len(plan.all_steps), strict=True):
         own = runs.get(step.whole, [])
         found.append(StepState(step, "running" if own and not own[-1].done else state, own))
     return found
@@ -113,7 +113,7 @@ def arrows() -> dict[tuple[int, int], str]:
     whole = Assessment.objects.filter(
         target=OuterRef("target"), state=Assessment.State.DONE, report__complete=True
     )
-    newest = Subquery(whole.filter(options__only=[]).values("pk")[:1])
+    newest = Subquery(whole.filter(options__only=[], is_list=False).values("pk")[:1])
     rows = Assessment.objects.filter(pk__gte=Coalesce(newest, 0), steps_done__gt=0).order_by("pk")
     measured = {}
     for involved, of_report in rows.values_list("involved", "report__arrows"):

@@ -51,7 +51,7 @@ def _by_kind(plan: Plan, tries: Sequence[Try]) -> dict[str, list[_Injected]]:
     by_kind: dict[str, list[_Injected]] = {}
     for tried in tries:
         step = plan.step(tried.step)
-        if step.is_repeat:  # its client is not that of the application
+        if step.is_repeat or step.is_experiment:  # one has another client, and the other counts by itself
             continue
         why_unanswered = answers(step, tried.result)
         for fault in tried.result.faults:

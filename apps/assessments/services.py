@@ -102,6 +102,7 @@ def begin(
     confirmation: str = "",
     prepared: Planned | None = None,
     finding: Finding | None = None,
+    target_version: str = "",
 ) -> Assessment:
     """Stores a new assessment and starts its first run, or asks for the approval that the environment requires.
 
@@ -119,8 +120,11 @@ def begin(
             plan=plan.to_dict(),
             report=reporting.report(plan, []).to_dict(),
             involved=involved,
-            steps=len(plan.steps),
-            states=[OPEN] * len(plan.steps),
+            steps=len(plan.all_steps),
+            states=[OPEN] * len(plan.all_steps),
+            is_list=plan.is_list,
+            is_in_list=True,
+            target_version=target_version,
             trigger=trigger,
             created_by=str(by),
             operator=operator,
@@ -141,7 +145,7 @@ def _reuse_or_replace_request(new: Assessment) -> Assessment | None:
     for pk in Assessment.objects.filter(**same, state=State.ASKED).values_list("pk", flat=True):
         other = course.locked(pk)
         if (
-            (other.plan, other.options) == (new.plan, new.options)
+            (other.plan, other.options, other.target_version) == (new.plan, new.options, new.target_version)
             and other.approval
             and other.approval.waiting
             and other.approval.scope == consent.scope(new)

@@ -18,6 +18,8 @@ from apps.assessments.services import arrows
 from apps.runs.access import fault_places
 from apps.runs.injections import in_sight
 from apps.runs.models import Event, Injection, Run
+from apps.targets.applications import ServiceMap
+from apps.targets.dependencies import needed_by
 from apps.targets.models import Node, Target
 from engine.assessment.result import HARD, OPTIONAL
 from engine.formats.json_object import Json
@@ -32,7 +34,14 @@ Measured = Mapping[tuple[int, int], str]  # hard or optional, by the keys of cal
 
 def context(asked: QueryDict) -> dict[str, object]:
     """`picture` is what the browser draws; `services` holds the same for the table."""
-    listing = paging.listing(TARGETS, asked, "name", "kind", "environment__name", size=PAGE_SIZE)
+    listing = paging.listing(
+        _shown_services(asked.get("application", "")),
+        asked,
+        "name",
+        "kind",
+        "environment__name",
+        size=PAGE_SIZE,
+    )
     targets = list(listing.rows)
     keys = [target.pk for target in targets]
     hurt, cuts, answered = _hurt(keys), _cuts(keys), _answered(keys)
@@ -62,6 +71,14 @@ def context(asked: QueryDict) -> dict[str, object]:
         for service, target in zip(services, targets, strict=True)
     ]
     return {"picture": {"services": services}, "services": words, "listing": listing}
+
+
+def _shown_services(entry: str) -> QuerySet[Target]:
+    """Returns the services of the application whose entry service has this key, or else all."""
+    rows: QuerySet[Target] = TARGETS.all()
+    kinds = dict(Target.objects.values_list("pk", "kind")) if entry else {}
+    key = next((key for key in kinds if str(key) == entry), None)
+    return rows.filter(pk__in=ServiceMap(kinds, needed_by()).members(key)) if key else rows
 
 
 def _strengths(target: Target, measured: Measured) -> dict[int, str]:

@@ -39,6 +39,8 @@ from engine.target.connection import DESTINATIONS
 
 # Other apps add what follows when a user changes more than the comments of an experiment.
 ON_CHANGE: list[Callable[[Experiment, User], None]] = []
+# They add here what follows each save. The flag says whether the save changes what the experiment does.
+ON_SAVE: list[Callable[[Experiment, By, bool], None]] = []
 IN_TURN = "Each fault starts as soon as the service has recovered from the one before, so its time only sets the order."
 _SEALED = re.compile(rf"{credentials.SEALED}[\w=-]{{22,}}")
 
@@ -244,20 +246,18 @@ def _why_name_is_taken(name: str) -> str:
 
 def _store(definition: Definition, target: Target, text: str, by: By, experiment: Experiment) -> Experiment:
     """Raises IntegrityError if another experiment has the name."""
+    was_archived = experiment.archived
     experiment.name, experiment.target, experiment.archived = definition.name, target, False
     experiment.problem, experiment.checked_at = "", None
     experiment.save()
     before = experiment.current
     add_version(experiment, definition.to_document(), text, str(by))
     after = experiment.current
-    if (
-        isinstance(by, User)
-        and before
-        and after
-        and before.document_without_names != after.document_without_names
-    ):
-        for follow in ON_CHANGE:
-            follow(experiment, by)
+    is_edited = bool(before and after and before.document_without_names != after.document_without_names)
+    for follow in ON_CHANGE if is_edited and isinstance(by, User) else ():
+        follow(experiment, by)
+    for follow_save in ON_SAVE:
+        follow_save(experiment, by, is_edited or was_archived)
     return experiment
 
 

@@ -6,7 +6,7 @@ from apps.notifications.event_kinds import About, Change, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import changes
-from apps.runs.models import ASSESSMENT, Run
+from apps.runs.models import ASSESSMENT, LIST_RUN, Run
 from apps.targets.hidden import as_team_of
 from engine.formats.json_object import Json
 from engine.formats.text import shown
@@ -21,7 +21,7 @@ CONCLUSIVE = (Verdict.HELD, Verdict.VIOLATED)
 
 def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
     """Skips the runs of a search or an assessment, which sends one notification when it ends."""
-    if run.trigger.startswith(("search ", ASSESSMENT)):
+    if run.trigger.startswith(("search ", ASSESSMENT, LIST_RUN)):
         return
     verdict, ending = result.get("verdict", Verdict.UNKNOWN), result.get("ending")
     passed = ending == "finished" and verdict == Verdict.HELD

@@ -29,10 +29,16 @@ from engine.formats.text import recovery_time
 from engine.records.events import StoredEvent
 
 ASSESSMENT = "assessment "  # begins the trigger of its runs and approvals; its number follows
+LIST_RUN = "tests "  # the same for a saved experiment that it runs. That run counts as an ordinary one.
 
 
 def assessment_of(trigger: str) -> int | None:
     return int(trigger.removeprefix(ASSESSMENT)) if trigger.startswith(ASSESSMENT) else None
+
+
+def assessment_behind(trigger: str) -> int | None:
+    """Returns the assessment that has started a run, as one of its steps or as a saved experiment of its list."""
+    return int(trigger.removeprefix(LIST_RUN)) if trigger.startswith(LIST_RUN) else assessment_of(trigger)
 
 
 def service_keys(target_id: int, version_id: int) -> list[int]:

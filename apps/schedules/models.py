@@ -44,6 +44,14 @@ class Schedule(models.Model):
         null=True,
         help_text="engine.assessment.Options, where it starts an assessment of the experiment's service",
     )
+    test_list = models.OneToOneField(
+        "assessments.ListOfTests",
+        models.PROTECT,
+        null=True,
+        editable=False,
+        related_name="schedule",
+        help_text="where it runs all tests of an application",
+    )
     agreed = models.JSONField(
         "allowed kills and restarts",
         null=True,

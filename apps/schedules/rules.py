@@ -10,7 +10,7 @@ from apps.assessments.models import Assessment
 from apps.monitors.models import Incident
 from apps.monitors.rollup import disturbed
 from apps.runs import gate
-from apps.runs.models import Run, assessment_of
+from apps.runs.models import Run, assessment_behind
 from apps.schedules import permitted
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule
 from apps.targets.hidden import neutral
@@ -27,7 +27,7 @@ class OpenIncident(Refused):
 
 def check(request: gate.Request, services: Sequence[Target]) -> None:
     """Raises Refused if a schedule is behind the request, and may start nothing now."""
-    trigger, assessment = request.trigger, assessment_of(request.trigger)
+    trigger, assessment = request.trigger, assessment_behind(request.trigger)
     if assessment:  # whoever resumes it has decided anew
         unattended = Assessment.objects.filter(pk=assessment, resumed_by="")
         trigger = unattended.values_list("trigger", flat=True).first() or ""

@@ -23,7 +23,7 @@ from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.runs import gate
 from apps.runs.controls.approvals import ApprovalNeeded
-from apps.runs.models import Run
+from apps.runs.models import Run, assessment_behind
 from apps.runs.services import abort, request_run
 from apps.schedules import _destinations, assessing, permitted, responsible, rules
 from apps.schedules.models import Schedule, Slot
@@ -301,7 +301,7 @@ def _make_way(schedule: Schedule) -> None:
     others = list(Run.objects.hitting(_service_keys(schedule)).filter(state__in=Run.ACTIVE).order_by("pk"))
     if schedule.assesses:
         replaced = assessing.make_way(schedule)
-        others = [run for run in others if run.assessment_id not in replaced]
+        others = [run for run in others if assessment_behind(run.trigger) not in replaced]
     own = [run for run in others if run.target_id == target.pk or run.target.team_id == target.team_id]
     scheduled = [run for run in own if run.trigger.startswith("schedule ")]
     if schedule.busy == Schedule.Busy.REPLACE and len(scheduled) == len(others):

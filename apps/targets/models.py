@@ -78,6 +78,9 @@ class Target(models.Model):
     kind = models.CharField(max_length=40)
     environment = models.ForeignKey(Environment, on_delete=models.PROTECT, related_name="targets")
     description = models.TextField(blank=True)
+    application_name = models.CharField(
+        max_length=100, blank=True, default="", db_default="", help_text="of the application that begins here"
+    )
     depends_on = models.ManyToManyField(
         "self",
         symmetrical=False,

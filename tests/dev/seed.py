@@ -210,6 +210,10 @@ def fill():
     )
     return pages | {
         "experiments:edit": reverse("experiments:edit", args=[runnable.pk]),
+        **{
+            f"applications:{tab}": reverse(f"applications:{tab}", args=[assessment.target_id])
+            for tab in ("detail", "map", "findings", "history", "edit")
+        },
         "assessments:detail": assessment.get_absolute_url(),
         "assessments:shared": assessment.shares.create(
             made_by="ben", ends_at=ago(days=-7)

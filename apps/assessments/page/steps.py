@@ -31,6 +31,7 @@ def remaining_steps(assessment: Assessment) -> list[Step]:
     if (
         assessment.state != Assessment.State.DONE
         or assessment.finding_id
+        or plan.is_list
         or not (plan.full or plan.time_limit)
     ):
         return []

@@ -14,7 +14,7 @@ from django.utils import timezone
 from apps.accounts.visibility import is_limited
 from apps.experiments.models import Experiment, ExperimentVersion
 from apps.runs.access import alerts
-from apps.runs.models import ASSESSMENT, LISTED, Label, Run
+from apps.runs.models import ASSESSMENT, LIST_RUN, LISTED, Label, Run
 from apps.targets import hidden
 from apps.targets.models import Target
 
@@ -105,7 +105,7 @@ class Filter:
         """Its number, or `any`."""
         if value == "any":
             return rows.filter(trigger__startswith=ASSESSMENT)
-        return rows.filter(trigger=f"{ASSESSMENT}{value}")
+        return rows.filter(trigger__in=(f"{ASSESSMENT}{value}", f"{LIST_RUN}{value}"))
 
     def _by(self, rows: QuerySet[Run], value: str) -> QuerySet[Run]:
         return rows.filter(requested_by=value)

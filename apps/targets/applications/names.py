@@ -8,6 +8,7 @@ from typing import NamedTuple
 from apps.targets.applications.projects import projects
 from apps.targets.applications.service_map import ServiceMap
 from apps.targets.dependencies import dependent_keys, needed_by
+from apps.targets.models import Target
 from engine.target import WORKER
 
 _PROXY = re.compile(
@@ -38,12 +39,13 @@ def applications(names: Mapping[int, str], kinds: Mapping[int, str]) -> list[App
         for entry, keys in members.items()
     }
     wanted = Counter(titles.values())
+    chosen = dict(Target.objects.exclude(application_name="").values_list("pk", "application_name"))
     found = []
     for entry, keys in members.items():
         home, title = homes[entry], titles[entry]
         labels = _without_prefix(title, {key: names[key] for key in keys})
         is_ambiguous = wanted[title] > 1 and (home or title != names[entry])
-        label = f"{title}/{labels[entry]}" if is_ambiguous else title
+        label = chosen.get(entry) or (f"{title}/{labels[entry]}" if is_ambiguous else title)
         guests = {key for key in keys if project_of.get(key, home) != home}
         found.append(Application(entry, label, labels, guests))
     return found

@@ -1,6 +1,7 @@
 """Derives applications from the service map: each is an entry service, all that it depends on, and their workers."""
 
 from collections.abc import Iterable, Mapping
+from functools import cached_property
 
 from apps.targets.dependencies import complete, dependencies, dependent_keys
 from apps.targets.models import Target
@@ -42,6 +43,14 @@ class ServiceMap:
                 found[entry] = members
             placed |= members
         return found
+
+    def members(self, entry: int) -> set[int]:
+        """Returns the services of an application. A service inside one counts with all that it depends on."""
+        return self._applications.get(entry) or self._with_dependencies(entry)
+
+    @cached_property
+    def _applications(self) -> dict[int, set[int]]:
+        return self.applications()
 
     def _precedence(self, key: int) -> tuple[bool, bool, bool]:
         """Entries come before workers, and these before the stores that they alone may use."""

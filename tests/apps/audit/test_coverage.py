@@ -33,7 +33,7 @@ NOT_WATCHED = {  # the reason, and the models for which it holds
     "It is the log.": "audit.Entry",
     "The code that changes it writes the entry, with an action of its own.": """
         accounts.PasswordLink assessments.Assessment assessments.Finding experiments.ExperimentVersion
-        runs.Approval runs.Halt runs.Injection""",
+        assessments.ListedTest assessments.ListOfTests runs.Approval runs.Halt runs.Injection""",
     "It is a part of a watched row, whose entry shows the change.": "experiments.FaultService",
     "It shows its author and time itself, and people can't change or delete it.": """
         assessments.FindingEvent monitors.IncidentEvent reports.Note runs.Intervention runs.Judgement""",
@@ -42,7 +42,7 @@ NOT_WATCHED = {  # the reason, and the models for which it holds
     "chaosboard measures or computes it.": """
         assessments.Source dashboard.Snapshot monitors.Bucket monitors.Certificate monitors.Incident
         monitors.IncidentSeries monitors.NodeBucket monitors.RoleChange monitors.Watch runs.Event runs.Figures
-        runs.Outcome""",
+        runs.Outcome assessments.ListedResult""",
     "It tracks chaosboard's own work.": """
         assessments.Attempt assessments.Repeat assessments.UnreadRun monitors.Watcher notifications.Closing
         notifications.Delivery notifications.Notice schedules.Slot weekly.Delivery""",

@@ -1,0 +1,1 @@
+"""The page of each application, with its list of tests."""

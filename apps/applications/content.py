@@ -1,0 +1,255 @@
+"""What the page of an application says about its tests."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from functools import cached_property
+from itertools import groupby
+from typing import NamedTuple
+
+from django.utils import timezone
+
+from apps.applications.lookup import Application
+from apps.assessments.lists import basis, proposals, states
+from apps.assessments.lists.models import ListedResult, ListedTest, shown_name
+from apps.assessments.lists.states import StateOfTest, Tally, Version
+from apps.assessments.models import Assessment
+from apps.dashboard.overview.key_figures import Tile
+from apps.runs.models import Run
+from apps.schedules import permitted
+from engine.assessment.commands import estimates
+from engine.assessment.lists import selection
+from engine.errors import EngineError
+from engine.formats.text import count, join, recovery_time
+from engine.records.verdict import Verdict
+
+BARS: dict[str, str] = {Verdict.HELD: "up", Verdict.VIOLATED: "down", Verdict.UNKNOWN: "part"}
+WHOLE = "The whole application"  # the group of the tests that fail calls to all services
+MAX_NAMED = 3  # services in the reason for new proposals
+
+
+@dataclass(frozen=True)
+class Row:
+    """One listed test. `headline` is what its latest result with a verdict says."""
+
+    state: StateOfTest
+    headline: str
+
+    @property
+    def test(self) -> ListedTest:
+        return self.state.test
+
+    @property
+    def problem(self) -> str:
+        """Why it can't run now, or ""."""
+        if self.test.needs_consent:
+            return "It now kills or changes more than when it was added. Review it below."
+        return str(self.test.experiment.problem if self.test.experiment else self.test.problem)
+
+    @property
+    def recovery(self) -> str:
+        return recovery_in_words(self.state.result) if self.state.result else "–"
+
+    @property
+    def lost_data(self) -> str:
+        return lost_in_words(self.state.result) if self.state.result else "–"
+
+    @property
+    def bars(self) -> list[str]:
+        verdicts = [BARS[result.verdict] for result in self.state.recent]
+        return ["none"] * (states.RECENT - len(verdicts)) + verdicts
+
+    @property
+    def bars_text(self) -> str:
+        passed = sum(result.verdict == Verdict.HELD for result in self.state.recent)
+        return f"{passed} of the last {count(len(self.state.recent), 'run')} passed"
+
+
+class Offer(NamedTuple):
+    """A test that a user may add. `value` names it together with what the user agrees to."""
+
+    test: ListedTest
+    value: str
+    is_selected: bool
+
+
+def recovery_in_words(result: ListedResult) -> str:
+    if result.recovery_time is None and result.has_recovered:
+        return "–"
+    is_broken, is_wrong = not result.has_recovered, bool(result.lost)
+    return recovery_time(
+        result.recovery_time or None, broken=is_broken, measured=True, has_wrong_data=is_wrong
+    )
+
+
+def lost_in_words(result: ListedResult) -> str:
+    if result.lost is None:
+        return "Not checked"
+    if not result.written:
+        return count(result.lost, "write") if result.lost else "None"
+    return f"{f'{result.lost:,}' if result.lost else 'None'} of {count(result.written, 'write')}"
+
+
+def offer_value(test: ListedTest) -> str:
+    return f"{test.pk}:{basis.checksum(test.needed)}"
+
+
+def group_of(test: ListedTest) -> str:
+    is_of_all_calls = not test.experiment_id and selection.is_of_all_calls(test.question)
+    return WHOLE if is_of_all_calls else shown_name(test.subject)
+
+
+@dataclass(frozen=True)
+class Content:
+    """With a `version`, the states are those of that version's results."""
+
+    application: Application
+    version: str = ""
+
+    @cached_property
+    def _tests(self) -> list[ListedTest]:
+        test_list = self.application.test_list
+        tests = list(ListedTest.objects.existing().filter(test_list=test_list)) if test_list.pk else []
+        for test in tests:
+            test.test_list = test_list
+        return sorted(tests, key=lambda test: (group_of(test) != WHOLE, group_of(test), test.pk))
+
+    @cached_property
+    def listed(self) -> list[StateOfTest]:
+        listed = (test for test in self._tests if test.state == ListedTest.State.LISTED)
+        return states.of_tests(listed, self.version)
+
+    @cached_property
+    def tally(self) -> Tally:
+        return states.tally(self.listed)
+
+    @cached_property
+    def groups(self) -> list[tuple[str, list[Row]]]:
+        """The rows by the service that fails. Groups with a failed test come first."""
+        failed = [each.result for each in self.listed if each.state == states.FAILED and each.result]
+        runs = Run.objects.defer("result", "target_document").in_bulk(
+            [result.run_id for result in failed if not result.assessment_id]
+        )
+        headlines = {
+            result.test_id: runs[result.run_id].headline if result.run_id in runs else result.text
+            for result in failed
+        }
+        rows = (Row(each, headlines.get(each.test.pk, "")) for each in self.listed)
+        groups = [(name, list(own)) for name, own in groupby(rows, lambda row: group_of(row.test))]
+        return sorted(groups, key=lambda group: all(row.state.state != states.FAILED for row in group[1]))
+
+    @cached_property
+    def proposed(self) -> list[ListedTest]:
+        return [test for test in self._tests if test.state == ListedTest.State.PROPOSED or test.needs_consent]
+
+    @property
+    def offers(self) -> list[tuple[str, list[Offer]]]:
+        """The proposals and the tests that were taken off, by service. Only a first list is selected in advance."""
+        removed = [
+            test for test in self._tests if test.state == ListedTest.State.REMOVED and not test.problem
+        ]
+        offers = (
+            Offer(test, offer_value(test), self.is_first and test in self.proposed)
+            for test in self._tests
+            if test in self.proposed or test in removed
+        )
+        return [(name, list(own)) for name, own in groupby(offers, lambda offer: group_of(offer.test))]
+
+    @cached_property
+    def is_first(self) -> bool:
+        """Whether no user has yet chosen among chaosboard's tests."""
+        return all(test.experiment_id or test.state == ListedTest.State.PROPOSED for test in self._tests)
+
+    @property
+    def why_proposed(self) -> str:
+        """Names the services that only the proposals are about."""
+        known = {group_of(test) for test in self._tests if test.state != ListedTest.State.PROPOSED}
+        new = list(
+            dict.fromkeys(name for name in map(group_of, self.proposed) if name not in {*known, WHOLE})
+        )
+        if not new or len(new) > MAX_NAMED:
+            return ""
+        return f"{join(new)} {'has' if len(new) == 1 else 'have'} no test yet"
+
+    @cached_property
+    def needs_planning(self) -> bool:
+        """Whether the map has changed since the proposals were made."""
+        test_list = self.application.test_list
+        return test_list.planned_for != proposals.checksum_of_map(test_list)
+
+    @property
+    def headline(self) -> str:
+        name, tally = self.application.name, self.tally
+        if not tally.total:
+            return f"{name} has no tests yet"
+        if tally.failed:
+            return f"{name} fails {tally.failed:,} of {count(tally.total, 'test')}"
+        if tally.never_run == tally.total:
+            return f"{name} has not been tested yet"
+        if tally.passed == tally.total:
+            return f"{name} passes {'its test' if tally.total == 1 else f'all {tally.total:,} tests'}"
+        return f"{name} passes {tally.passed:,} of {count(tally.total, 'test')}"
+
+    @property
+    def tiles(self) -> list[Tile]:
+        tally = self.tally
+        tone = tally.pill if tally.pill in ("ok", "bad") else ""
+        decided = [each for each in self.listed if each.result]
+        return [
+            Tile("passed", "Tests passed", f"{tally.passed:,} of {tally.total:,}", tone, tally.others),
+            Tile("recovery", "Longest recovery", *_longest_recovery(decided)),
+            Tile("data", "Lost data", *_most_lost(decided)),
+        ]
+
+    @property
+    def duration(self) -> str:
+        """How long *Run all* usually takes."""
+        tests = [each.test for each in self.listed]
+        seconds = sum(test.duration for test in tests if not test.problem)
+        for version in basis.current_versions(tests).values():
+            try:
+                seconds += selection.experiment_step(version.to_engine()).duration
+            except EngineError:  # its row says why it can't run
+                continue
+        return estimates.about(seconds)
+
+    @cached_property
+    def versions(self) -> list[Version]:
+        key = self.application.test_list.pk
+        return states.versions_of([key])[key] if key else []
+
+    @cached_property
+    def next_run(self) -> datetime | None:
+        schedule = getattr(self.application.test_list, "schedule", None)
+        if not (schedule and schedule.enabled):
+            return None
+        return next(iter(permitted.upcoming(schedule, timezone.now(), 1, permitted.freezes())), None)
+
+    @cached_property
+    def latest(self) -> Assessment | None:
+        """The newest assessment, unless it is done. A user may have to approve, stop or resume it."""
+        rows = Assessment.objects.filter(target=self.application.entry, finding=None).defer("plan", "report")
+        newest: Assessment | None = rows.first()
+        return newest if newest and newest.state != Assessment.State.DONE else None
+
+
+def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
+    results = [(each.result, each.test) for each in decided if each.result]
+    measured = [pair for pair in results if pair[0].recovery_time is not None or not pair[0].has_recovered]
+    if not measured:
+        return "Not measured", "unknown", ""
+    result, test = max(measured, key=lambda pair: (not pair[0].has_recovered, pair[0].recovery_time or 0.0))
+    note = test.title if result.recovery_time != 0 else f"in {count(len(measured), 'test')}"
+    return recovery_in_words(result), "" if result.has_recovered else "bad", note
+
+
+def _most_lost(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
+    checked = [
+        (each.result.lost, each.test) for each in decided if each.result and each.result.lost is not None
+    ]
+    if not checked:
+        return "Not checked", "unknown", ""
+    lost, test = max(checked, key=lambda pair: pair[0])
+    if lost:
+        return count(lost, "write"), "bad", test.title
+    return "None", "ok", f"in {count(len(checked), 'test')} with a data check"

@@ -1,0 +1,67 @@
+"""Finds the applications that the present reader sees."""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from django.shortcuts import get_object_or_404
+from django.urls import reverse
+
+from apps.accounts.visibility import all_that_is_seen
+from apps.assessments.lists.models import ListedTest, ListOfTests
+from apps.targets.applications import ServiceMap, applications
+from apps.targets.dependencies import needed_by
+from apps.targets.models import Target
+
+
+@dataclass(frozen=True)
+class Application:
+    """`members` are the keys of its services. `test_list` is unsaved until the application has one."""
+
+    entry: Target
+    name: str
+    members: Collection[int]
+    test_list: ListOfTests
+
+    @property
+    def pk(self) -> int:
+        return int(self.entry.pk)
+
+    def get_absolute_url(self) -> str:
+        return reverse("applications:detail", args=[self.pk])
+
+
+def of_entry(key: int) -> Application:
+    """Returns the application that users enter at this service. Raises Http404 or PermissionDenied."""
+    entry = get_object_or_404(Target.objects.select_related("environment"), pk=key)
+    return _describe([entry], _Map())[0]
+
+
+def every() -> list[Application]:
+    """Returns the applications of the map, and each service inside one that has tests of its own."""
+    service_map = _Map()
+    with_tests = ListedTest.objects.listed().order_by().values_list("test_list__entry", flat=True).distinct()
+    entries = Target.objects.filter(pk__in={*service_map.names, *with_tests}).select_related("environment")
+    found = _describe(list(entries.defer("seen_calls", "access")), service_map)
+    return sorted(found, key=lambda one: (one.name.casefold(), one.entry.environment.name))
+
+
+class _Map:
+    def __init__(self) -> None:
+        with all_that_is_seen():
+            rows = list(Target.objects.values_list("pk", "name", "kind"))
+            kinds = {key: kind for key, _, kind in rows}
+            found = applications({key: name for key, name, _ in rows}, kinds)
+            self.services = ServiceMap(kinds, needed_by())
+        self.names = {one.entry: one.label for one in found}
+
+
+def _describe(entries: list[Target], service_map: _Map) -> list[Application]:
+    stored = ListOfTests._base_manager.filter(entry__in=entries).select_related("schedule")
+    lists = {row.entry_id: row for row in stored}
+    found = []
+    for entry in entries:
+        test_list = lists.get(entry.pk) or ListOfTests()
+        test_list.entry = entry
+        name = service_map.names.get(entry.pk) or entry.application_name or entry.name
+        found.append(Application(entry, name, service_map.services.members(entry.pk), test_list))
+    return found

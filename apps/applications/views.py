@@ -1,0 +1,97 @@
+"""The pages that show applications."""
+
+from django.core.paginator import Paginator
+from django.db.models import Q, QuerySet
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import render
+from django.views.decorators.http import require_safe
+
+from apps import paging
+from apps.applications import lookup
+from apps.applications.content import Content
+from apps.applications.lookup import Application
+from apps.assessments import finding_list, queries
+from apps.assessments.lists import joining, states
+from apps.assessments.models import Assessment, Finding
+from apps.targets.models import Target
+
+PAGE_SIZE = 25  # applications
+MAX_FINDINGS = 100
+
+
+@require_safe
+def index(request: HttpRequest) -> HttpResponse:
+    q, found = paging.search_text(request.GET.get("q", "")), lookup.every()
+    words = q.casefold().split()
+    found = [
+        one
+        for one in found
+        if all(word in f"{one.name} {one.entry.environment}".casefold() for word in words)
+    ]
+    listing = paging.Listing(Paginator(found, PAGE_SIZE).get_page(request.GET.get("page")), q, {})
+    by_entry = states.of_applications(one.pk for one in listing.rows)
+    rows = [
+        {
+            "application": one,
+            "tally": states.tally(own := by_entry[one.pk]),
+            "last_run": max((each.recent[-1].at for each in own if each.recent), default=None),
+        }
+        for one in listing.rows
+    ]
+    return render(request, "applications/list.html", {"listing": listing, "rows": rows})
+
+
+@require_safe
+def detail(request: HttpRequest, pk: int) -> HttpResponse:
+    application = lookup.of_entry(pk)
+    if joining.catch_up(application.members):
+        application = lookup.of_entry(pk)
+    return render_tests(request, application)
+
+
+def render_tests(request: HttpRequest, application: Application, **more: object) -> HttpResponse:
+    content = Content(application, request.GET.get("version", "").replace("\0", ""))
+    return render_tab(request, application, "tests", content=content, **more)
+
+
+def render_tab(
+    request: HttpRequest, application: Application, tab: str, *, status: int = 200, **more: object
+) -> HttpResponse:
+    """Renders one tab, below what all tabs say about the application."""
+    services = Target.objects.filter(pk__in=application.members).only("entry_error", "problem")
+    unhealthy = sum(service.state in ("warn", "bad") for service in services.prefetch_related("nodes"))
+    context = {
+        "application": application,
+        "target": application.entry,
+        "tab": tab,
+        "unhealthy": unhealthy,
+        "open_findings": _open_findings(application).count(),
+    }
+    return render(request, f"applications/{tab}.html", context | more, status=status)
+
+
+@require_safe
+def service_map(request: HttpRequest, pk: int) -> HttpResponse:
+    return render_tab(request, lookup.of_entry(pk), "map", asked=f"application={pk}")
+
+
+@require_safe
+def findings(request: HttpRequest, pk: int) -> HttpResponse:
+    application = lookup.of_entry(pk)
+    found = finding_list.by_habit(_open_findings(application)[:MAX_FINDINGS])
+    return render_tab(request, application, "findings", found=found)
+
+
+@require_safe
+def history(request: HttpRequest, pk: int) -> HttpResponse:
+    application = lookup.of_entry(pk)
+    rows = Assessment.objects.filter(target=pk, finding=None).defer("plan")
+    listing = paging.listing(rows, request.GET, "created_by", "target_version")
+    return render_tab(request, application, "history", listing=listing)
+
+
+def _open_findings(application: Application) -> QuerySet[Finding]:
+    """Those that its tests have shown, and those that one of its services must fix."""
+    return queries.open_findings().filter(
+        Q(target__in=application.members) | Q(service__in=application.members)
+    )

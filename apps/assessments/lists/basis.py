@@ -1,0 +1,135 @@
+"""What the result of a test rests on. A pass is outdated as soon as one of these parts changes.
+
+Each part is a checksum that a rename leaves as it is.
+"""
+
+import hashlib
+import json
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from datetime import datetime
+from functools import cached_property
+
+from django.db.models import OuterRef, Subquery
+
+from apps.accounts.visibility import everything
+from apps.assessments.lists.models import ListedTest
+from apps.experiments.models import ExperimentVersion
+from apps.journeys.models import Journey
+from apps.targets.applications import ServiceMap, objectives
+from apps.targets.dependencies import needed_by
+from apps.targets.models import Node, Target
+from engine.formats.json_object import Json
+
+Basis = dict[str, str]
+CHANGES = {
+    "experiment": "The experiment has changed since",
+    "objectives": "The objectives have changed since",
+    "journeys": "A journey has changed since",
+    "nodes": "Its nodes have changed since",
+}
+_ONLY_WORDS = ("name", "description", "tags")  # keys of an experiment that change nothing in its runs
+
+
+def checksum(value: object) -> str:
+    return hashlib.sha256(json.dumps(value, sort_keys=True, default=str).encode()).hexdigest()[:16]
+
+
+class Present:
+    """Reads the present state of the applications with these entry services. It is the same for every reader."""
+
+    def __init__(self, entries: Collection[int]) -> None:
+        with everything():
+            self._arrows = needed_by()
+            self._services = {
+                row["pk"]: row for row in Target.objects.values("pk", "name", "kind", "selector")
+            }
+            service_map = ServiceMap({key: row["kind"] for key, row in self._services.items()}, self._arrows)
+            self.members = {entry: service_map.members(entry) for entry in entries}
+            keys = {key for members in self.members.values() for key in members}
+            self._objectives = objectives.stored()
+            self._nodes = _by_service(Node.objects.filter(target__in=keys).values(*_OF_NODES))
+            self._journeys = _by_service(Journey.objects.filter(target__in=keys).values(*_OF_JOURNEYS))
+
+    def of_test(
+        self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None = None
+    ) -> Basis:
+        """`version` is that of the test's experiment. A part that has changed after `since` is left empty."""
+        members = self.members[test.test_list.entry_id]
+        services = _services_with_faults(version) if version else {test.service_id, test.dependency_id}
+        listed = [key for key in services if key in self._services and not self._services[key]["selector"]]
+        nodes = [node for key in listed for node in self._nodes[key]]
+        journeys = [journey for key in members for journey in self._journeys[key]]
+        addresses = sorted((node["target"], node["address"]) for node in nodes)
+        return {
+            "experiment": checksum(version and _without_words(version.document_without_names)),
+            "objectives": checksum(objectives.strictest(self._objectives, members)),
+            "journeys": ""
+            if _has_newer(journeys, "reset_at", since)
+            else self._of_journeys[test.test_list.entry_id],
+            "nodes": "" if _has_newer(nodes, "addressed_at", since) else checksum(addresses),
+        }
+
+    def of_map(self, entry: int) -> str:
+        """Returns a checksum of all that decides which tests chaosboard can propose for the application."""
+        services = [
+            (self._services[key], sorted(self._arrows.get(key, ())), [n["control"] for n in self._nodes[key]])
+            for key in sorted(self.members[entry])
+        ]
+        return checksum([services, self._of_journeys[entry]])
+
+    @cached_property
+    def _of_journeys(self) -> dict[int, str]:
+        return {
+            entry: checksum(
+                sorted(_without_names(journey) for key in members for journey in self._journeys[key])
+            )
+            for entry, members in self.members.items()
+        }
+
+
+_OF_NODES = ("target", "address", "control", "addressed_at")
+_OF_JOURNEYS = ("target", "document", "services", "reset_at")
+
+
+def current_versions(tests: Iterable[ListedTest]) -> dict[int | None, ExperimentVersion]:
+    """Returns the newest version of each test's experiment, by the experiment's key."""
+    own = ExperimentVersion._base_manager.filter(experiment=OuterRef("experiment")).order_by("-number")
+    rows = ExperimentVersion._base_manager.filter(
+        experiment__in=[test.experiment_id for test in tests if test.experiment_id],
+        pk=Subquery(own.values("pk")[:1]),
+    )
+    return {version.experiment_id: version for version in rows.defer("text")}
+
+
+def first_change(then: Basis, now: Basis) -> str:
+    """Returns the first part that differs, in words, or "" if none does."""
+    return next((words for part, words in CHANGES.items() if then.get(part) != now[part]), "")
+
+
+def _by_service(rows: Iterable[Json]) -> dict[int | None, list[Json]]:
+    found = defaultdict(list)
+    for row in rows:
+        found[row["target"]].append(row)
+    return found
+
+
+def _has_newer(rows: Iterable[Json], column: str, since: datetime | None) -> bool:
+    return since is not None and any(row[column] and row[column] > since for row in rows)
+
+
+@everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
+def _services_with_faults(version: ExperimentVersion) -> set[int | None]:
+    keys = version.references.get("services", {})
+    return {keys.get(name) for name in (version.document["target"], *version.fault_names)}
+
+
+def _without_words(document: Json) -> Json:
+    return {key: value for key, value in document.items() if key not in _ONLY_WORDS}
+
+
+def _without_names(journey: Json) -> str:
+    text = json.dumps(_without_words(journey["document"]), sort_keys=True)
+    for name, key in journey["services"].items():
+        text = text.replace(json.dumps(name), str(key))
+    return text

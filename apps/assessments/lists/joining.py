@@ -1,0 +1,112 @@
+"""Puts each saved experiment on the list of its application, and fills the lists from earlier releases' data."""
+
+import logging
+import time
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from functools import partial
+from itertools import takewhile
+
+from django.db import DatabaseError, transaction
+from django.db.models import Case, Q, When
+
+from apps.accounts.visibility import everything
+from apps.assessments import course
+from apps.assessments.lists import basis, editing, proposals, results
+from apps.assessments.lists.models import ListedTest
+from apps.assessments.models import Assessment
+from apps.experiments.models import Experiment
+from apps.rights import By
+from apps.runs.results import MAX_DELAY
+from apps.targets.applications import entries_by_service
+from apps.targets.dependencies import needed_by
+from apps.targets.hidden import as_team_of
+from apps.targets.models import Target
+from engine.assessment import Plan
+from engine.assessment.lists import results as of_tests
+from engine.assessment.reports import reporting
+from engine.assessment.result import Report
+from engine.assessment.signs.observations import observations
+
+BATCH = 200  # experiments or assessments that one call looks at
+
+log = logging.getLogger(__name__)
+
+
+def follow_save(experiment: Experiment, by: By, has_changed: bool) -> None:
+    """Moves a saved experiment to the list of its application. One that a user took off that list stays off."""
+    with everything():
+        tests = list(experiment.tests.select_related("test_list__entry"))
+        present = basis.Present({test.test_list.entry_id for test in tests})
+        moved = [test for test in tests if editing.why_foreign(test.test_list, experiment, present)]
+        for test in tests:
+            if test in moved:
+                editing.remove(test.test_list, [test], by)
+            elif has_changed and test.state == ListedTest.State.LISTED:
+                editing.announce_change(test.test_list, by)
+        if len(moved) == len(tests):
+            _join(experiment, by)
+
+
+def _join(experiment: Experiment, by: By | None) -> None:
+    """Without a user `by`, a list with a schedule only gets a proposal. So does each list if several fit."""
+    entries = _entries_of(experiment)
+    for entry in entries:
+        test = editing.test_of_experiment(test_list := proposals.list_of(entry), experiment)
+        if len(entries) > 1:
+            continue
+        if by is not None:
+            editing.add(test_list, [test], by)
+        elif not test_list.is_scheduled:
+            test.state, test.added_at = ListedTest.State.LISTED, experiment.created_at
+            test.save(update_fields=["state", "added_at"])
+
+
+def _entries_of(experiment: Experiment) -> list[Target]:
+    """Returns the entries of the applications that have the experiment's service. It prefers those that it names."""
+    target, version = experiment.target, experiment.current
+    with as_team_of(target):
+        keys = entries_by_service(needed_by()).get(target.pk, set())
+    entries = list(Target.objects.filter(pk__in=keys, environment=target.environment_id))
+    named = version.references.get("services", {}).values() if version else ()
+    return [entry for entry in entries if entry.pk in named] or entries or [target]
+
+
+def catch_up(services: Collection[int] | None = None) -> bool:
+    """Reads the experiments and assessments that no list has yet, as many as a page or a tick has time for.
+
+    Returns whether there were any.
+    """
+    deadline, scope = time.monotonic() + MAX_DELAY, Q() if services is None else Q(target__in=services)
+    with everything():
+        experiments = Experiment.objects.filter(scope, archived=False, tests=None).select_related("target")
+        unread = Assessment.objects.filter(scope, is_in_list=False).exclude(state__in=Assessment.ACTIVE)
+        is_partial = Case(When(options__only=[], options__quick=False, finding=None, then=0), default=1)
+        in_order = unread.order_by(is_partial, "-pk")  # the first of each application fills its list
+        work: list[Callable[[], None]] = [partial(_join, each, None) for each in experiments[:BATCH]]
+        work += [partial(_read_assessment, key) for key in in_order.values_list("pk", flat=True)[:BATCH]]
+        for read in takewhile(lambda _: time.monotonic() < deadline, work):
+            with transaction.atomic():
+                read()
+    return bool(work)
+
+
+def _read_assessment(key: int) -> None:
+    assessment = course.locked(key)
+    try:
+        with transaction.atomic():
+            plan, tries = Plan.from_dict(assessment.plan), course.tries_of(assessment)
+            report = Report.from_dict(assessment.report)
+            if report.coverage_table:
+                report = replace(
+                    report, tests=tuple(of_tests.of_plan(plan, report, observations(plan, tries), tries))
+                )
+            else:  # release 0.5.0 added that table
+                report = reporting.report(plan, tries)
+            if assessment.steps_done:
+                results.store_assessment(assessment, plan, report)
+    except DatabaseError:
+        raise
+    except Exception:  # one unreadable assessment must not keep all others from their lists
+        log.exception("Can't read the tests of assessment %s", key)
+    Assessment.objects.filter(pk=key).update(is_in_list=True)

@@ -1,0 +1,154 @@
+"""An application's list, its tests and their results."""
+
+from dataclasses import replace
+
+from django.db import models
+from django.db.models import Q
+from django.urls import reverse
+
+from apps.accounts.visibility import VisibleManager
+from apps.targets import hidden
+from apps.targets.models import Target
+from engine.assessment import Options
+from engine.assessment.lists import selection
+from engine.assessment.plan_parts import DEFECTS
+
+SETTINGS = ("restart", "fail_on", "allow_data_loss", "tipping_point", "locks", "like")  # of `Options`
+
+
+class ListOfTests(models.Model):
+    """The list of the application that users enter at `entry`. It stays there when the map changes."""
+
+    entry = models.OneToOneField("targets.Target", models.CASCADE, related_name="test_list")
+    settings = models.JSONField(default=dict, help_text="some of engine.assessment.Options")
+    planned_for = models.CharField(
+        max_length=16, blank=True, help_text="the checksum of the map for which its proposals were made"
+    )
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return str(self.entry)
+
+    def get_absolute_url(self) -> str:
+        return reverse("applications:detail", args=[self.entry_id])
+
+    @property
+    def options(self) -> Options:
+        return replace(Options(fail_on=DEFECTS), **self.settings)
+
+    @property
+    def is_scheduled(self) -> bool:
+        return hasattr(self, "schedule")
+
+
+class ListedTests(VisibleManager):
+    def existing(self) -> "models.QuerySet[ListedTest]":
+        """Returns the tests whose services still exist, and whose experiment is not archived."""
+        of_questions = Q(service__isnull=False, dependency__isnull=False)
+        rows: models.QuerySet[ListedTest] = self.filter(of_questions | Q(experiment__archived=False))
+        return rows.select_related("service", "dependency", "experiment__target")
+
+    def listed(self) -> "models.QuerySet[ListedTest]":
+        return self.existing().filter(state=ListedTest.State.LISTED)
+
+
+class ListedTest(models.Model):
+    """One failure of one application: a question about `dependency`, or else a saved `experiment`.
+
+    Its texts are stored as the team of the application may read them.
+    """
+
+    class State(models.TextChoices):
+        PROPOSED = "proposed"
+        LISTED = "listed"
+        REMOVED = "removed"  # or a proposal that a user has declined
+
+    test_list = models.ForeignKey(ListOfTests, models.CASCADE, related_name="tests")
+    state = models.CharField(max_length=10, choices=State, default=State.PROPOSED)
+    added_at = models.DateTimeField(null=True, help_text="when it was first put on the list")
+    removed_at = models.DateTimeField(null=True)
+    experiment = models.ForeignKey("experiments.Experiment", models.CASCADE, null=True, related_name="tests")
+
+    question = models.CharField(max_length=100, blank=True)
+    service = models.ForeignKey(
+        "targets.Target",
+        models.SET_NULL,
+        null=True,
+        related_name="+",
+        help_text="the caller, or `dependency`",
+    )
+    dependency = models.ForeignKey("targets.Target", models.SET_NULL, null=True, related_name="+")
+    pattern = models.CharField(max_length=200, blank=True, help_text="its title, without the names")
+    agreed = models.JSONField(default=list, help_text="see apps.assessments.agreed_kills")
+    needed = models.JSONField(default=list, help_text="the same, for what the latest plan would do")
+    warning = models.TextField(blank=True, help_text="what it kills, stops, restarts or changes")
+    problem = models.TextField(blank=True, help_text="why the latest plan can't run it")
+    duration = models.FloatField(default=0.0, help_text="seconds that it usually takes")
+
+    objects = ListedTests()
+
+    class Meta:
+        ordering = ["pk"]
+        constraints = [
+            models.UniqueConstraint(
+                fields=["test_list", "service", "dependency", "question"], name="one_test_of_a_question"
+            ),
+            models.UniqueConstraint(fields=["test_list", "experiment"], name="one_test_of_an_experiment"),
+        ]
+
+    def __str__(self) -> str:
+        return self.title
+
+    @property
+    def title(self) -> str:
+        if self.experiment:
+            return str(self.experiment.name)
+        return selection.title_of(self.pattern, shown_name(self.service), shown_name(self.dependency))
+
+    @property
+    def subject(self) -> Target | None:
+        """The service that fails."""
+        subject: Target | None = self.experiment.target if self.experiment else self.dependency
+        return subject
+
+    @property
+    def needs_consent(self) -> bool:
+        """Whether the test would now kill, stop or change more than the user agreed to when adding it."""
+        return self.state == self.State.LISTED and not set(self.needed) <= set(self.agreed)
+
+
+def shown_name(service: Target | None) -> str:
+    if service is None:
+        return "a deleted service"
+    return str(service.name) if service.pk in hidden.known().seen else hidden.neutral(service.pk)
+
+
+class ListedResult(models.Model):
+    """The result of a test in one run. It stays when data retention deletes the run. Times are in seconds."""
+
+    test = models.ForeignKey(ListedTest, models.CASCADE, related_name="results")
+    run = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="+")
+    assessment = models.ForeignKey(
+        "assessments.Assessment", models.SET_NULL, null=True, related_name="+", help_text="for a question"
+    )
+    at = models.DateTimeField(help_text="when the run began")
+    verdict = models.CharField(max_length=10)
+    text = models.TextField(
+        blank=True, help_text="of a question; that of an experiment is the run's headline"
+    )
+    recovery_time = models.FloatField(null=True, help_text="0 without an outage; null if unknown")
+    has_recovered = models.BooleanField(default=True)
+    lost = models.PositiveIntegerField(null=True, help_text="null if the writes were not checked")
+    written = models.PositiveIntegerField(default=0)
+    version = models.CharField(max_length=100, blank=True, help_text="of the application, if it was named")
+    basis = models.JSONField(help_text="see apps.assessments.lists.basis")
+
+    objects = VisibleManager()
+
+    class Meta:
+        ordering = ["-at", "-pk"]
+        indexes = [models.Index(fields=["test", "at"], name="results_of_test")]
+
+    def __str__(self) -> str:
+        return f"test {self.test_id} in run {self.run_id}: {self.verdict}"

@@ -1,0 +1,115 @@
+"""Keeps the tests that a plan offers. They stay proposals until a user adds them to the list."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from django.db import transaction
+
+from apps.accounts.visibility import everything
+from apps.assessments import agreed_kills, veiled
+from apps.assessments.lists import basis
+from apps.assessments.lists.models import ListedTest, ListOfTests
+from apps.assessments.planning import Planned
+from apps.runs.visibility.involved import Involved
+from apps.targets.hidden import as_team_of
+from apps.targets.models import Target
+from engine.assessment import Plan, Step, wording
+from engine.assessment.lists import selection
+from engine.assessment.plan_parts import Place
+
+Key = tuple[int | None, int | None, str]  # of a question's test: its caller, its dependency and the question
+
+
+def list_of(entry: Target) -> ListOfTests:
+    """Returns the list of the application with this entry service. A new one is empty."""
+    with everything():
+        found: ListOfTests = ListOfTests.objects.get_or_create(entry=entry)[0]
+    return found
+
+
+def checksum_of_map(test_list: ListOfTests, present: basis.Present | None = None) -> str:
+    """Returns what `planned_for` would be now. Guard rails and settings also decide what can be tested."""
+    entry = test_list.entry
+    rails = [
+        getattr(entry.environment, name) for name in ("pk", "max_down", "max_duration", "allowed_faults")
+    ]
+    return basis.checksum(
+        [(present or basis.Present([entry.pk])).of_map(entry.pk), rails, test_list.settings]
+    )
+
+
+def key_of(place: Place, involved: Sequence[Involved]) -> Key:
+    keys = {service["name"]: service["key"] for service in involved}
+    return keys.get(place.service), keys.get(place.dependency), place.question
+
+
+def questions_of(test_list: ListOfTests) -> dict[Key, ListedTest]:
+    rows = ListedTest.objects.existing().filter(test_list=test_list, experiment=None)
+    return {(row.service_id, row.dependency_id, row.question): row for row in rows}
+
+
+def place_of(test: ListedTest) -> Place:
+    """Returns the place of a question's test under the present names, which the reader may not be allowed to see."""
+    assert test.service
+    assert test.dependency
+    return Place(test.service.name, test.dependency.name, test.question)
+
+
+def store(test_list: ListOfTests, planned: Planned) -> None:
+    """Stores what the application's full plan says about each test, and drops the proposals that it lacks."""
+    plan, involved, _ = planned
+    with everything(), transaction.atomic():
+        offered = store_tests(test_list, plan, plan.steps, involved)
+        missing = [row for key, row in questions_of(test_list).items() if key not in offered]
+        for row in missing:
+            if row.state == ListedTest.State.PROPOSED:
+                row.delete()
+            else:
+                gap = selection.why_not_planned(plan, place_of(row))
+                row.problem = as_team_reads(f"{gap.reason} {gap.remedy}".rstrip(), test_list, involved)
+                row.save(update_fields=["problem"])
+        ListOfTests.objects.filter(pk=test_list.pk).update(planned_for=checksum_of_map(test_list))
+
+
+def store_tests(
+    test_list: ListOfTests,
+    plan: Plan,
+    steps: Sequence[Step],
+    involved: Sequence[Involved],
+    *,
+    only_new: bool = False,
+) -> Mapping[Key, ListedTest]:
+    """Stores and returns the test of each question in these steps. Call it in a transaction, for all teams."""
+    ListOfTests.objects.select_for_update().get(pk=test_list.pk)  # so that two plans take turns
+    known, found = questions_of(test_list), {}
+    existing = set(
+        Target.objects.filter(pk__in=[each["key"] for each in involved]).values_list("pk", flat=True)
+    )
+    for test in selection.tests_in(plan, steps):
+        caller, dependency, question = key = key_of(test.place, involved)
+        if not existing.issuperset((caller, dependency)):
+            continue
+        row = found[key] = known.get(key) or ListedTest(
+            test_list=test_list, service_id=caller, dependency_id=dependency, question=question
+        )
+        if not (only_new and row.pk):
+            row.pattern, row.duration, row.problem = test.pattern, test.duration, ""
+            row.needed = sorted(agreed_kills.of_steps([test.step], involved))
+            row.warning = as_team_reads(_warning_of(test.step), test_list, involved)
+            row.save(update_fields=_OF_PLAN if row.pk else None)
+    return found
+
+
+_OF_PLAN = ("pattern", "duration", "problem", "needed", "warning")
+
+
+def as_team_reads(text: str, test_list: ListOfTests, involved: Iterable[Involved]) -> str:
+    """Returns the text with neutral names for the services of other teams."""
+    if not text:
+        return ""
+    with as_team_of(test_list.entry):
+        return str(veiled.shown({"reason": text}, list(involved))["reason"])
+
+
+def _warning_of(step: Step) -> str:
+    labels = [label for warning in wording.warnings_of([step]) for label in warning.labels]
+    return " · ".join([*labels, *(["Writes test data"] if step.writes_data else [])])

@@ -1,0 +1,136 @@
+"""Stores the results of tests, from assessments and from the runs of saved experiments."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from datetime import datetime
+from functools import cache
+
+from django.db import transaction
+from django.db.models import F
+
+from apps.accounts.visibility import everything
+from apps.assessments.lists import basis, proposals
+from apps.assessments.lists.models import ListedResult, ListedTest, ListOfTests
+from apps.assessments.models import Assessment
+from apps.experiments.models import ExperimentVersion
+from apps.runs.models import Figures, Run
+from apps.runs.results import result_of
+from engine.assessment import Plan
+from engine.assessment.lists import results, selection
+from engine.assessment.result import Report, ResultOfTest
+from engine.formats.json_object import Json
+from engine.records.verdict import Verdict
+
+SEARCH = "search "  # begins the trigger of runs that change their experiment's faults
+
+
+def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None:
+    """Stores what the assessment has shown so far of each question. Repeating it changes nothing."""
+    with everything(), transaction.atomic():
+        test_list = proposals.list_of(assessment.target)
+        tests = proposals.store_tests(test_list, plan, plan.steps, assessment.involved, only_new=True)
+        _fill_first_list(test_list, assessment, plan, tests.values())
+        by_list = replace(report, fail_on=test_list.options.fail_on)
+        shown = {
+            test: results.with_verdict(result, by_list)
+            for result in report.tests
+            if (test := tests.get(proposals.key_of(result.place, assessment.involved)))
+        }
+        counted = {test: result for test, result in shown.items() if _counts(result, assessment, plan)}
+        ListedResult.objects.filter(assessment=assessment).exclude(test__in=list(counted)).delete()
+        present = basis.Present([assessment.target_id])
+        runs = Run.objects.only("started_at", "created_at").in_bulk(
+            [r.run for r in counted.values() if r.run]
+        )
+        for test, result in counted.items():
+            run = runs.get(int(result.run or 0))
+            began = _began(run) if run else assessment.created_at
+            text = proposals.as_team_reads(result.text, test_list, assessment.involved)
+            values = _columns(result) | {"run": run, "at": began, "text": text}
+            first = {"version": assessment.target_version, "basis": present.of_test(test, None, began)}
+            ListedResult.objects.update_or_create(
+                test=test, assessment=assessment, defaults=values, create_defaults=values | first
+            )
+
+
+def _fill_first_list(
+    test_list: ListOfTests, assessment: Assessment, plan: Plan, tests: Iterable[ListedTest]
+) -> None:
+    """Makes an assessment's plan the first list. A list with a schedule gets no test without a user."""
+    decided = test_list.tests.filter(experiment=None).exclude(state=ListedTest.State.PROPOSED)
+    is_special = (
+        plan.is_list or plan.verifies or assessment.finding_id or assessment.options.get("failover_command")
+    )
+    if is_special or test_list.is_scheduled or decided.exists():
+        return
+    risky = (test.place for test in selection.tests_in(plan, plan.steps) if test.step.may_lose_data)
+    left_out = {proposals.key_of(place, assessment.involved) for place in risky}
+    keys = [t.pk for t in tests if (t.service_id, t.dependency_id, t.question) not in left_out]
+    ListedTest.objects.filter(pk__in=keys).update(
+        state=ListedTest.State.LISTED, agreed=F("needed"), added_at=assessment.created_at
+    )
+    if not test_list.settings:
+        chosen = ("restart", "tipping_point", "locks", "like")
+        test_list.settings = {name: value for name in chosen if (value := assessment.options.get(name))}
+        test_list.save(update_fields=["settings"])
+
+
+def _counts(result: ResultOfTest, assessment: Assessment, plan: Plan) -> bool:
+    """Returns False while a test may still be repeated, and for a pass that covers only some of its calls."""
+    if result.verdict is Verdict.UNKNOWN:
+        return bool(result.run) and not assessment.active
+    of_all_calls = selection.is_of_all_calls(result.question)
+    is_narrowed = assessment.options["only"] or plan.verifies or plan.time_limit or plan.budget is not None
+    return result.verdict is Verdict.VIOLATED or not (of_all_calls and is_narrowed)
+
+
+def store_run(run_id: int) -> None:
+    """Stores or replaces the result of a run for each test of its experiment."""
+    with everything():
+        of_run = ListedTest.objects.filter(experiment__versions__runs=run_id).select_related("test_list")
+        if not (tests := list(of_run)):
+            return
+        run = Run.objects.select_related("version").get(pk=run_id)
+        if run.trigger.startswith(SEARCH) or run.started_at is None:
+            return
+        values = _columns(results.of_run(run.name, str(run.pk), result_of(run))) | {"at": _began(run)}
+        present = basis.Present({test.test_list.entry_id for test in tests})
+        for test in tests:
+            first = {"version": run.target_version, "basis": present.of_test(test, run.version, _began(run))}
+            ListedResult.objects.update_or_create(
+                test=test, run=run, defaults=values, create_defaults=values | first
+            )
+
+
+def store_earlier_runs(test: ListedTest) -> None:
+    """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
+    figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
+    columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes")
+    if not (rows := list(figures.values(*columns, "run__version", "run__target_version"))):
+        return
+    present = basis.Present([test.test_list.entry_id])
+    version_of = cache(lambda key: ExperimentVersion.objects.defer("text").get(pk=key))
+    ListedResult.objects.bulk_create(
+        ListedResult(
+            test=test,
+            run_id=row["run"],
+            at=row["at"],
+            verdict=row["verdict"],
+            recovery_time=row["recover"] if row["broken"] or row["availability"] is None else 0.0,
+            has_recovered=not (row["broken"] and row["recover"] is None),
+            lost=row["lost_writes"],
+            version=row["run__target_version"],
+            basis=present.of_test(test, version_of(row["run__version"]), row["at"]),
+        )
+        for row in rows
+    )
+
+
+def _columns(result: ResultOfTest) -> Json:
+    figures = {name: getattr(result, name) for name in ("recovery_time", "has_recovered", "lost", "written")}
+    return figures | {"verdict": result.verdict.value}
+
+
+def _began(run: Run) -> datetime:
+    began: datetime = run.started_at or run.created_at
+    return began

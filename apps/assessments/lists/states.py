@@ -1,0 +1,150 @@
+"""Gives each test its state. Every page, file and message takes the state from here."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import NamedTuple
+
+from django.db.models import F, Max, Min, QuerySet, Window
+from django.db.models.functions import RowNumber
+from django.utils import timezone
+
+from apps.assessments.lists import basis
+from apps.assessments.lists.models import ListedResult, ListedTest
+from engine.records.verdict import Verdict
+
+PASSED, FAILED, OUTDATED, NEVER_RUN = "passed", "failed", "outdated", "never-run"
+WORDS = {PASSED: "Passed", FAILED: "Failed", OUTDATED: "Outdated", NEVER_RUN: "Never run"}
+PILLS = {PASSED: "ok", FAILED: "bad", OUTDATED: "warn", NEVER_RUN: "unknown"}
+MAX_AGE = timedelta(days=30)  # of a pass
+RECENT = 6  # results of each test that are read
+
+
+@dataclass(frozen=True)
+class StateOfTest:
+    """`result` is the latest one with a verdict. `recent` are the latest of any kind, oldest first."""
+
+    test: ListedTest
+    state: str
+    why_outdated: str
+    result: ListedResult | None
+    recent: list[ListedResult]
+
+    @property
+    def word(self) -> str:
+        return WORDS[self.state]
+
+    @property
+    def pill(self) -> str:
+        return PILLS[self.state]
+
+    @property
+    def inconclusive(self) -> ListedResult | None:
+        """The latest result, if it has no verdict."""
+        return next((result for result in self.recent[-1:] if result.verdict == Verdict.UNKNOWN), None)
+
+
+class Version(NamedTuple):
+    """A version of an application, with the times of its first and its latest result."""
+
+    name: str
+    first_at: datetime
+    last_at: datetime
+
+
+def of_tests(tests: Iterable[ListedTest], version: str = "") -> list[StateOfTest]:
+    """Returns the state of each test, with a fixed number of queries. Each test must have its `test_list` loaded.
+
+    With `version`, only the results of that version count, and no later version outdates them.
+    """
+    if not (tests := list(tests)):
+        return []
+    results = ListedResult._base_manager.filter(test__in=[test.pk for test in tests])
+    results = results.filter(version=version) if version else results
+    recent, decided = _newest(results, RECENT), _newest(results.exclude(verdict=Verdict.UNKNOWN), 1)
+    present = basis.Present({test.test_list.entry_id for test in tests})
+    current = basis.current_versions(tests)
+    versions = {} if version else versions_of({test.test_list_id for test in tests})
+
+    def why_outdated(test: ListedTest, result: ListedResult) -> str:
+        now = present.of_test(test, current.get(test.experiment_id))
+        running = next(iter(versions.get(test.test_list_id, ())), None)
+        return basis.first_change(result.basis, now) or _why_too_old(result, running)
+
+    def state_of(test: ListedTest) -> StateOfTest:
+        result, why = next(iter(decided[test.pk]), None), ""
+        if result is None:
+            state = NEVER_RUN
+        elif result.verdict == Verdict.VIOLATED:  # a failure never ages away
+            state = FAILED
+        else:
+            state = OUTDATED if (why := why_outdated(test, result)) else PASSED
+        return StateOfTest(test, state, why, result, recent[test.pk])
+
+    return [state_of(test) for test in tests]
+
+
+def of_applications(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
+    """Returns the states of the listed tests, by the key of each application's entry service."""
+    tests = ListedTest.objects.listed().filter(test_list__entry__in=list(entries)).select_related("test_list")
+    found = defaultdict(list)
+    for state in of_tests(tests, version):
+        found[state.test.test_list.entry_id].append(state)
+    return found
+
+
+def versions_of(lists: Iterable[int]) -> dict[int, list[Version]]:
+    """Returns the versions that the results of each list name. The first is the one that runs now."""
+    named = ListedResult._base_manager.filter(test__test_list__in=list(lists)).exclude(version="")
+    rows = named.values_list("test__test_list", "version").annotate(first=Min("at"), last=Max("at"))
+    found = defaultdict(list)
+    for key, *version in rows.order_by("-last"):
+        found[key].append(Version(*version))
+    return found
+
+
+class Tally(NamedTuple):
+    passed: int
+    failed: int
+    outdated: int
+    never_run: int
+
+    @property
+    def total(self) -> int:
+        return sum(self)
+
+    @property
+    def pill(self) -> str:
+        """The color of the worst state."""
+        counts = {FAILED: self.failed, OUTDATED: self.outdated, NEVER_RUN: self.never_run}
+        return PILLS[next((state for state, number in counts.items() if number), PASSED)]
+
+    @property
+    def others(self) -> str:
+        """`1 failed · 2 never run`."""
+        counts = zip(self[1:], (FAILED, OUTDATED, NEVER_RUN), strict=True)
+        return " · ".join(f"{number:,} {WORDS[state].lower()}" for number, state in counts if number)
+
+
+def tally(states: Sequence[StateOfTest]) -> Tally:
+    counts = Counter(each.state for each in states)
+    return Tally(*(counts[state] for state in WORDS))
+
+
+def _newest(results: QuerySet[ListedResult], number: int) -> dict[int, list[ListedResult]]:
+    """Returns so many of each test's newest results, oldest first."""
+    rank = Window(RowNumber(), partition_by="test", order_by=[F("at").desc(), F("pk").desc()])
+    keys = list(results.order_by().annotate(rank=rank).filter(rank__lte=number).values_list("pk", flat=True))
+    found = defaultdict(list)
+    for result in ListedResult._base_manager.filter(pk__in=keys).order_by("at", "pk"):
+        found[result.test_id].append(result)
+    return found
+
+
+def _why_too_old(result: ListedResult, running: Version | None) -> str:
+    if running and result.version not in ("", running.name):
+        return f"Tested on version {result.version}, and {running.name} runs now"
+    if running and not result.version and result.at < running.first_at:
+        return f"Tested before version {running.name}"
+    return f"Tested more than {MAX_AGE.days} days ago" if timezone.now() - result.at > MAX_AGE else ""
