@@ -6,7 +6,6 @@ from django.db.models import F, Q, QuerySet
 
 from apps.targets.models import Target
 from engine.errors import BadInput, Problem
-from engine.formats.text import join
 
 
 def find_row(rows: QuerySet[Any], text: str, environment: str = "", where: str = "") -> Any:
@@ -25,7 +24,7 @@ def find_row(rows: QuerySet[Any], text: str, environment: str = "", where: str =
     found = list(rows.filter(meant))
     found = [row for row in found if row.name == text] or found
     if len(found) > 1:
-        ways = join([f"{row.place}/{row.name}" for row in found], "or")
+        ways = " or ".join(f"{row.place}/{row.name}" for row in found)
         raise BadInput([Problem(where, f"“{text}” exists in several environments. Write {ways}.")])
     return found[0] if found else None
 
