@@ -4,7 +4,7 @@ import os
 import sys
 from typing import Any
 
-from chaosboard import fast_halt
+from chaosboard.management import fast_halt
 from chaosboard.paths import STATE
 from engine.runtime import terminal, utf8_mode
 from engine.runtime.installation import MANAGE

@@ -11,6 +11,8 @@ from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.targets.applications import ServiceMap, applications
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Target
+from engine.errors import BadInput, Problem, suggest
+from engine.formats.text import join
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,29 @@ def of_entry(key: int) -> Application:
     """Returns the application that users enter at this service. Raises Http404 or PermissionDenied."""
     entry = get_object_or_404(Target.objects.select_related("environment"), pk=key)
     return _describe([entry], _Map())[0]
+
+
+def find(text: str, environment: str = "") -> Application:
+    """Returns the application with this name, or with this name or key of its entry service.
+
+    `text` may also be `ENVIRONMENT/NAME`. Raises BadInput if no application or several have it.
+    """
+    known = [one for one in every() if environment in ("", one.entry.environment.name)]
+    found = [one for one in known if text in _spellings(one)]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        named = join([f"{one.entry.environment.name}/{one.name} (id {one.pk})" for one in found])
+        message = f"{text!r} matches {named}. Name the environment, or use the id."
+    else:
+        place = f" in the environment {environment!r}" if environment else ""
+        message = f"No application is named {text!r}{place}; {suggest(text, dict.fromkeys(one.name for one in known))}"
+    raise BadInput([Problem("", message)])
+
+
+def _spellings(application: Application) -> set[str]:
+    names, environment = (application.name, application.entry.name), application.entry.environment.name
+    return {str(application.pk), *names, *(f"{environment}/{name}" for name in names)}
 
 
 def every() -> list[Application]:

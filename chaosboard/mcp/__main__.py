@@ -3,24 +3,22 @@
 CHAOSBOARD_URL is its address, and CHAOSBOARD_TOKEN an API token.
 """
 
-import os
 import sys
 
 import httpx
 
+from chaosboard import api_client
 from chaosboard.mcp.tools import server
+from engine.errors import Refused
 
 
 def main() -> int:
-    url, token = os.environ.get("CHAOSBOARD_URL"), os.environ.get("CHAOSBOARD_TOKEN")
-    if not url or not token:
-        print(
-            "Set CHAOSBOARD_URL to the address of chaosboard, and CHAOSBOARD_TOKEN to an API token.",
-            file=sys.stderr,
-        )
+    try:
+        options = api_client.client_options()
+    except Refused as error:
+        print(error, file=sys.stderr)
         return 2
-    headers = {"Authorization": f"Bearer {token}"}
-    server(lambda context: httpx.AsyncClient(base_url=url, headers=headers)).run("stdio")
+    server(lambda context: httpx.AsyncClient(**options)).run("stdio")
     return 0
 
 
