@@ -30,7 +30,7 @@ def limits() -> dict[str, list[float]]:
     """By the start of each row: its numbers, in the units of the page."""
     workload = "engine.workloads.register.Register"
     journeys = "engine.experiment.journey_reader"
-    shortest_downtime, longest_downtime = value("apps.targets.applications.objectives.DOWNTIMES")
+    shortest_downtime, longest_downtime = value("engine.assessment.lists.objectives.DOWNTIMES")
     formats = "engine.inspection.formats"
     return {
         "text of an experiment": [

@@ -11,9 +11,8 @@ from apps.targets import hidden
 from apps.targets.models import Target
 from engine.assessment import Options
 from engine.assessment.lists import selection
+from engine.assessment.lists.file import SETTINGS as SETTINGS
 from engine.assessment.plan_parts import DEFECTS
-
-SETTINGS = ("restart", "fail_on", "allow_data_loss", "tipping_point", "locks", "like")  # of `Options`
 
 
 class ListOfTests(models.Model):

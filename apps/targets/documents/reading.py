@@ -7,10 +7,11 @@ from typing import Any, TypedDict
 from apps.accounts import teams
 from apps.accounts.models import Team
 from apps.targets import dashboard, guard_rails, team_choice
-from apps.targets.applications import objectives
 from apps.targets.documents import url_settings
 from apps.targets.models import Target
 from engine import probes
+from engine.assessment.lists import objectives
+from engine.assessment.lists.file import BOARD_KEYS
 from engine.errors import BadInput, Problem
 from engine.formats import units
 from engine.host.processes import is_local
@@ -18,19 +19,6 @@ from engine.target import TARGET_KEYS, Node, split_address, why_too_many_nodes
 from engine.target import Target as EngineTarget
 
 KEYS = set(TARGET_KEYS)
-# stored by the board, unknown to the engine
-BOARD_KEYS = {
-    "description",
-    "look_every",
-    "incident_checks",
-    "incident_nodes",
-    "certificate_days",
-    "max_lag",
-    "max_downtime",
-    "max_lost_writes",
-    "dashboard",
-    "team",
-}
 MAX_THRESHOLD = 100  # checks, nodes and days
 CHECK_INTERVALS = (1.0, 3600.0)  # seconds: the shortest and the longest
 _LAGS = (1.0, 30 * 86400.0)  # likewise
@@ -59,9 +47,9 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         raise BadInput([Problem("nodes", why)])
     rest = {key: value for key, value in data.items() if key in KEYS and value is not None}
     problems = [
-        Problem(str(key), "unknown key; there are: " + ", ".join(sorted(KEYS | BOARD_KEYS)))
+        Problem(str(key), "unknown key; there are: " + ", ".join(sorted(KEYS.union(BOARD_KEYS))))
         for key in data
-        if key not in KEYS | BOARD_KEYS
+        if key not in KEYS.union(BOARD_KEYS)
     ]
     problems += _problems_of_texts(data)
     problems += url_settings.problems_of_two_logins(rest.get("nodes"), rest.get("connection"))

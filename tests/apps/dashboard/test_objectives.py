@@ -13,8 +13,8 @@ from apps.dashboard.overview import Overview
 from apps.experiments.editor_page.draft import Draft
 from apps.experiments.models import Experiment
 from apps.runs.models import Figures
-from apps.targets.applications import objectives
 from apps.targets.models import Target
+from engine.assessment.lists import objectives
 from tests.apps.dashboard.test_overview import nothing_kept, shop, words
 from tests.support.rows import factories
 
