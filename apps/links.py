@@ -1,8 +1,9 @@
-"""Absolute links to the dashboard, for messages, other tools and the terminal."""
+"""Links to the dashboard: absolute ones for messages and other tools, and pages that only their link reveals."""
 
 from contextlib import suppress
 
 from django.conf import settings
+from django.http import HttpResponse
 
 
 def absolute(path: str = "") -> str:
@@ -15,3 +16,11 @@ def absolute(path: str = "") -> str:
         with suppress(OSError, UnicodeError):
             started = file.read_text(encoding="utf-8-sig").strip()
     return str(started or settings.CHAOSBOARD_URL).rstrip("/") + path  # type: ignore[misc]  # as above
+
+
+def unlisted(response: HttpResponse) -> HttpResponse:
+    """Disables caching, search indexing and the Referer header for a response."""
+    response["Cache-Control"] = "private, no-store"
+    response["X-Robots-Tag"] = "noindex, nofollow"
+    response["Referrer-Policy"] = "no-referrer"
+    return response

@@ -100,7 +100,6 @@ APPS = {  # what each app may import of the other apps
     "sites": {"live"},
     "uploads": set(),
     "spreadsheet": set(),
-    "unlisted": set(),
 }
 # modules that every app may use
 SHARED = {
@@ -115,7 +114,6 @@ SHARED = {
     "sites",
     "spreadsheet",
     "uploads",
-    "unlisted",
 }
 FRAMEWORKS = {"django", "celery", "channels", "channels_redis", "ninja", "apps", "chaosboard"}
 

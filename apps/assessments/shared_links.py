@@ -11,11 +11,11 @@ from django.views.decorators.http import require_GET, require_POST
 
 from apps.assessments.models import Assessment, AssessmentShare, FindingEvent
 from apps.assessments.page_parts import files, paper
+from apps.links import unlisted
 from apps.reports.files.pdf import SHEETS
 from apps.reports.services import expiry, take_back
 from apps.reports.views import throttled
 from apps.targets.hidden import as_team_of
-from apps.unlisted import unlisted
 from engine.errors import EngineError, Refused
 
 

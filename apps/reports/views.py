@@ -12,6 +12,7 @@ from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST
 
 from apps import uploads
+from apps.links import unlisted
 from apps.reports import _live, contents, services
 from apps.reports import page as _page
 from apps.reports.files.exports import FORMATS
@@ -21,7 +22,6 @@ from apps.runs.models import Run
 from apps.runs.pages.filters import number
 from apps.runs.views import detail as live_page
 from apps.targets.hidden import as_team_of
-from apps.unlisted import unlisted
 from engine.errors import EngineError
 from engine.formats import text
 from engine.runtime.crash import wording

@@ -7,10 +7,10 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 
 from apps import deletions, paging
 from apps.audit import versions
+from apps.links import unlisted
 from apps.status import contents
 from apps.status.forms import PageForm
 from apps.status.models import StatusPage
-from apps.unlisted import unlisted
 
 
 @login_not_required

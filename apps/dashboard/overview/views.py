@@ -13,10 +13,10 @@ from apps.dashboard.models import OverviewShare, Period
 from apps.dashboard.overview import sharing
 from apps.dashboard.overview.content import Overview, period_of
 from apps.dashboard.overview.listed import public_view
+from apps.links import unlisted
 from apps.reports.services import take_back
 from apps.reports.views import throttled
 from apps.targets.models import Target
-from apps.unlisted import unlisted
 from engine.errors import EngineError
 
 

@@ -14,11 +14,11 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from apps import deletions
 from apps.audit import versions
+from apps.links import unlisted
 from apps.monitors.heartbeats import calls, changes, states
 from apps.monitors.heartbeats.forms import HeartbeatForm
 from apps.monitors.models import Heartbeat
 from apps.targets.models import Target
-from apps.unlisted import unlisted
 
 METHODS = ("GET", "HEAD", "POST")
 UNKNOWN_SUFFIX = "Unknown suffix. Use /start, /fail, /log, or an exit status such as /0."
