@@ -23,6 +23,7 @@ from apps.experiments import following
 from apps.experiments.models import Experiment, ExperimentVersion
 from apps.runs.models import LIST_RUN, Halt, Run, assessment_behind
 from apps.runs.services import request_run
+from apps.runs.workers import turns
 from engine.assessment import Plan, Step, Try
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.plans import continuation
@@ -178,11 +179,11 @@ def _reason_to_stop(assessment: Assessment, last: Attempt | None) -> str:
 
 
 def _waits_for_other_run(assessment: Assessment) -> bool:
-    """Returns whether another run is active on the assessment's services, and stores that as the reason to wait.
+    """Returns whether another run is active on the assessment's application, and stores that as the reason to wait.
 
     The faults of that run would otherwise be blamed on the application.
     """
-    service_ids = [service["key"] for service in assessment.involved]
+    service_ids = turns.services_in_turn_with([assessment.target_id])
     other_run = (
         Run.objects.hitting(service_ids).filter(state__in=Run.ACTIVE).values_list("pk", flat=True).last()
     )

@@ -17,7 +17,7 @@ from apps.dashboard.latest import Latest
 from apps.live import presence
 from apps.live.presence import Process
 from apps.runs.models import Run
-from apps.runs.workers.queue import has_free_services
+from apps.runs.workers.turns import has_free_services
 from apps.targets.models import Node
 from engine.formats import text
 from engine.host import reserves

@@ -30,6 +30,13 @@ from engine.records.events import StoredEvent
 
 ASSESSMENT = "assessment "  # begins the trigger of its runs and approvals; its number follows
 LIST_RUN = "tests "  # the same for a saved experiment that it runs. That run counts as an ordinary one.
+SCHEDULE = "schedule "  # begins the trigger of what a schedule starts; its number follows
+RUN_NOW = f"run now of {SCHEDULE}"  # the same for a user's own start, of which the schedule only notifies
+
+
+def is_by_hand(trigger: str) -> bool:
+    """Returns whether a user has just asked for the start, and so sees at once what it waits for."""
+    return trigger == "hand" or trigger.startswith(RUN_NOW)
 
 
 def assessment_of(trigger: str) -> int | None:
@@ -180,9 +187,17 @@ class Run(models.Model):
             return None
         return self.slots.values_list("fire_time", flat=True).first()
 
-    @property
+    @cached_property
     def is_scheduled(self) -> bool:
-        return self.trigger.startswith("schedule ")
+        """Whether a schedule has started it, also as a saved experiment of a list that no user has resumed."""
+        if not self.trigger.startswith(LIST_RUN):
+            return self.trigger.startswith(SCHEDULE)
+        unattended = Q(attempt__assessment__trigger__startswith=SCHEDULE, attempt__assessment__resumed_by="")
+        return Run._base_manager.filter(unattended, pk=self.pk).exists()
+
+    @property
+    def shown_trigger(self) -> str:
+        return self.trigger.replace(LIST_RUN, ASSESSMENT, 1)
 
     @property
     def dashboard(self) -> str:

@@ -19,10 +19,10 @@ from apps.runs import agents, gate, injections, results, transitions
 from apps.runs.controls import approvals
 from apps.runs.controls.halt import halt, halted, reconcile, resume
 from apps.runs.injections import active_faults
-from apps.runs.models import Approval, Run, service_keys
+from apps.runs.models import Approval, Run, is_by_hand, service_keys
 from apps.runs.scoring import later_looks, metrics
 from apps.runs.transitions import claim, finish
-from apps.runs.workers import lost_hosts
+from apps.runs.workers import lost_hosts, turns
 from apps.runs.workers.execution import end_expired_runs, execute, reap, why_waiting
 from apps.runs.workers.queue import enqueue, requeue
 from apps.targets.models import Target
@@ -65,7 +65,7 @@ def request_run(
     operator: str | None = None,
     asked_at: datetime | None = None,
 ) -> Run:
-    """Queues a run of the experiment's newest version. A worker begins the run when its services are free.
+    """Queues a run of the experiment's newest version. A worker begins the run when its applications are free.
 
     `confirmation` is the environment's name as the user typed it. `approval` is an approval that was given.
     `assessed` marks a step of an assessment, whose experiment is archived and needs no approval of its own.
@@ -96,7 +96,7 @@ def request_run(
         environment, service_keys(experiment.target_id, version.pk)
     )
     if approval is None and not assessed and approvals.is_needed(environment, confirmation):
-        on_page = trigger == "hand"
+        on_page = is_by_hand(trigger)
         raise approvals.ApprovalNeeded(
             approvals.ask(
                 version, by, trigger, target_version, operator=operator, covers=covers, on_page=on_page
@@ -177,12 +177,10 @@ def _request_approved_run(approval: Approval) -> Run:
 
 
 def waits_for(run: Run) -> Run | None:
-    """Returns the running run that a queued run waits for because they share a service, or None."""
+    """Returns the running run that a queued run waits for because they share an application, or None."""
     if run.state != Run.State.QUEUED:
         return None
-    # The run itself is excluded, because it may have begun since its row was read.
-    others = Run.objects.hitting(run.service_keys).exclude(pk=run.pk)
-    return others.filter(state=Run.State.RUNNING).first()
+    return turns.rivals_of(run).filter(state=Run.State.RUNNING).first()
 
 
 def abort(run: Run, by: str) -> bool:

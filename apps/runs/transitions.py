@@ -23,11 +23,12 @@ from apps import sites
 from apps.live.publish import publish
 from apps.runs import _notices, injections
 from apps.runs.integrations import annotations
-from apps.runs.models import Event, Run
+from apps.runs.models import SCHEDULE, Event, Run
 from apps.runs.scoring import later_looks, metrics, outcomes
 from apps.runs.visibility import involved
+from apps.runs.workers import turns
 from apps.runs.workers.queue import enqueue_next
-from apps.targets.models import Target
+from apps.targets.models import Environment
 from engine.formats.json_object import Json
 from engine.judge.result import Result, beyond_headline
 from engine.records.ending import Early, StopReason, last_events
@@ -62,7 +63,7 @@ def local_process(claim: str) -> int | None:
 def claim(run_id: int, role: str = "worker") -> Run | None:
     """Marks a queued run as running in this process, and returns it.
 
-    Returns None if the run is no longer queued for this site, or if another run uses one of its services.
+    Returns None if the run is no longer queued for this site, or if another run affects one of its applications.
     """
     token = new_claim(role)
     try:
@@ -76,7 +77,7 @@ def claim(run_id: int, role: str = "worker") -> Run | None:
                 heartbeat_at=Now(),
                 phase="preflight",
             )
-            if claimed and _is_any_service_busy(run_id):
+            if claimed and _is_application_busy(run_id):
                 transaction.set_rollback(True)
                 return None
     except IntegrityError:
@@ -84,15 +85,15 @@ def claim(run_id: int, role: str = "worker") -> Run | None:
     return Run.objects.select_related("version__experiment", "target").get(pk=run_id) if claimed else None
 
 
-def _is_any_service_busy(run_id: int) -> bool:
-    """Returns whether another running run uses one of this run's services.
+def _is_application_busy(run_id: int) -> bool:
+    """Returns whether another running run affects one of this run's applications.
 
-    It locks the services' rows first, so that the later of two simultaneous claims sees the earlier one.
+    All claims lock the same rows first, so that the later of two simultaneous claims sees the earlier one.
+    On SQLite, the claim's update has already taken the only write lock.
     """
-    keys = Run.objects.only("target", "version").get(pk=run_id).service_keys
-    locking_query = Target.objects.filter(pk__in=keys).order_by("pk").select_for_update(no_key=True)
+    locking_query = Environment._base_manager.order_by("pk").select_for_update(no_key=True)
     list(locking_query.values("pk"))  # a query takes its locks only when it is evaluated
-    return Run.objects.hitting(keys).filter(state=Run.State.RUNNING).exclude(pk=run_id).exists()
+    return turns.must_wait(Run.objects.only("target", "version").get(pk=run_id))
 
 
 def take_over(run: Run) -> bool:
@@ -191,8 +192,7 @@ def finish(run: Run, result: Json, events: Iterable[Reported] = ()) -> None:
         outcomes.announce(run.pk)
         _notices.ended(run, result)
     publish_events(run, events)
-    for key in run.service_keys:
-        enqueue_next(key)
+    enqueue_next(run)
 
 
 def cancel(run_id: int, ending: str, headline: str, reason: str = "") -> bool:
@@ -221,7 +221,7 @@ def cancel(run_id: int, ending: str, headline: str, reason: str = "") -> bool:
         Event.objects.bulk_create(
             [Event(run_id=run_id, n=e.n, at=e.at, kind=e.kind, data=e.data) for e in events]
         )
-        if scheduled := Run.objects.filter(pk=run_id, trigger__startswith="schedule ").first():
+        if scheduled := Run.objects.filter(pk=run_id, trigger__contains=SCHEDULE).first():
             _notices.ended(scheduled, {**result, "started": False}, schedule_only=True)
     publish_events(Run(pk=run_id), events)
     return True

@@ -29,7 +29,7 @@ from apps.runs.injections import state_directory
 from apps.runs.models import Run
 from apps.runs.scoring import later_looks, outcomes
 from apps.runs.visibility import involved
-from apps.runs.workers import last_check, worker_shutdown
+from apps.runs.workers import last_check, turns, worker_shutdown
 from apps.runs.workers.recorder import Recorder
 from apps.targets import backends
 from apps.targets.ownership import RunGuard, alert_filter
@@ -110,6 +110,8 @@ def why_waiting(run: Run) -> str:
         others = run.version.fault_names
     if any(files.is_locked(runner.lock_file(state_directory(), other)) for other in others):
         return "Another experiment is active on a service that this experiment targets."
+    if turns.must_wait(run):
+        return "Another run is active on the same application."
     return reserves.state_full(state_directory())
 
 

@@ -10,9 +10,9 @@ from django.utils import timezone
 from kombu.exceptions import KombuError, OperationalError
 
 from apps import sites
-from apps.experiments.models import FaultService
 from apps.live.publish import reachable
 from apps.runs.models import Run
+from apps.runs.workers import turns
 
 OVERDUE = timedelta(seconds=3)  # age at which the message of a waiting run is sent again
 RESEND_INTERVAL = timedelta(seconds=10)  # between two messages for one run
@@ -39,11 +39,16 @@ def enqueue(run_id: int) -> bool:
     return True
 
 
-def enqueue_next(target_id: int) -> None:
-    """Sends the oldest run that waits for this service to the workers. Call it when the service becomes free."""
-    waiting = Run.objects.hitting([target_id]).filter(state=Run.State.QUEUED).order_by("pk")
-    if (run_id := waiting.values_list("pk", flat=True).first()) is not None:
-        enqueue(run_id)
+def enqueue_next(ended: Run) -> None:
+    """Sends the oldest runs that have waited for this one to the workers, as far as they can all begin."""
+    if not Run.objects.filter(state=Run.State.QUEUED).exists():
+        return
+    taken: set[int] = set()
+    waiting = turns.rivals_of(ended).filter(turns.has_free_services(), state=Run.State.QUEUED)
+    for run in waiting.only("target", "version").order_by("pk"):
+        if taken.isdisjoint(keys := run.service_keys):
+            taken |= turns.services_in_turn_with(keys)
+            enqueue(run.pk)
 
 
 def _was_long_ago(field: str, now: datetime, interval: timedelta) -> Q:
@@ -54,24 +59,16 @@ def _was_long_ago(field: str, now: datetime, interval: timedelta) -> Q:
     return Q(**{f"{field}__lt": now - interval}) | Q(**{f"{field}__gt": now + interval})
 
 
-def has_free_services() -> Q:
-    """Returns a filter for the runs that share no service with a running run, as a target or through a fault."""
-    running, fault_services = Run._base_manager.filter(state=Run.State.RUNNING), FaultService._base_manager
-    hit_by_running = fault_services.filter(version__in=running.values("version"))
-    has_busy_target = Q(target__in=running.values("target")) | Q(target__in=hit_by_running.values("target"))
-    has_fault_on_busy_service = Q(version__in=fault_services.filter(has_busy_target).values("version"))
-    return ~has_busy_target & ~has_fault_on_busy_service
-
-
 def requeue() -> None:
     """Sends overdue queued runs to the workers again, if their services are free."""
     now = timezone.now()
     waiting = Run.objects.filter(
-        has_free_services(),
         Q(enqueued_at=None) | _was_long_ago("enqueued_at", now, RESEND_INTERVAL),
         _was_long_ago("created_at", now, OVERDUE),
         state=Run.State.QUEUED,
     )
-    for run_id in waiting.order_by("pk").values_list("pk", flat=True)[:100]:
+    if not waiting.exists():  # spares most ticks from reading the map
+        return
+    for run_id in waiting.filter(turns.has_free_services()).order_by("pk").values_list("pk", flat=True)[:100]:
         if not enqueue(run_id):
             return

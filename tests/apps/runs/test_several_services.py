@@ -14,7 +14,7 @@ from apps.experiments.services import save_experiment
 from apps.monitors.rollup import disturbed
 from apps.runs import active_faults, services, transitions
 from apps.runs.models import Approval, Run
-from apps.runs.workers import queue
+from apps.runs.workers import turns
 from apps.schedules.models import Schedule
 from apps.schedules.services import save_schedule, tick
 from apps.targets.models import Environment, Node, Target
@@ -132,7 +132,7 @@ def test_each_service_has_one_run_at_a_time(
     claimed = transitions.claim(first.pk)
     assert claimed
     assert (transitions.claim(second.pk), services.waits_for(second)) == (None, first)
-    assert not Run.objects.filter(queue.has_free_services()).exists()
+    assert not Run.objects.filter(turns.has_free_services()).exists()
     transitions.finish(claimed, {})
     assert sent == [second.pk]
     assert transitions.claim(second.pk)
