@@ -32,7 +32,7 @@ RUNS = {  # what operators do: start, approve and stop runs, roll back, halt, ac
     "runs/*/extend", "runs/*/note", "runs/approvals/*", "runs/approvals/*/refuse", "services/incidents/*/answer",
     "services/*/assess", "assessments/*/stop", "assessments/*/resume", "assessments/*/restart", "findings/*/again",
     "services/*/assess/watch", "findings/*/verify", "incidents/*/acknowledge", "incidents/*/note", "assessments/*/continue",
-    "applications/*/propose", "applications/*/run",
+    "applications/*/propose", "applications/*/run", "schedules/*/run",
 }  # fmt: skip
 # ends of pages that only owners have a use for
 FORMS = ("/add", "/delete", "/discovery", "/edit", "/import", "experiments/start")

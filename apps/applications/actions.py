@@ -1,7 +1,5 @@
 """What the buttons on an application's page do."""
 
-from collections.abc import Iterable
-
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
@@ -11,11 +9,11 @@ from apps.accounts.visibility import all_that_is_seen
 from apps.applications import lookup, views
 from apps.applications.content import offer_value
 from apps.applications.forms import SettingsForm
-from apps.assessments.lists import basis, editing, proposals, running
+from apps.assessments.lists import editing, proposals, running
 from apps.assessments.lists.models import SETTINGS, ListedTest
 from apps.assessments.models import Assessment
 from apps.audit import versions
-from apps.experiments import outgoing, risk
+from apps.experiments import risk
 from engine.assessment.cluster import planning as of_store
 from engine.errors import BadInput, EngineError
 from engine.formats.text import count
@@ -67,7 +65,7 @@ def run(request: HttpRequest, pk: int) -> HttpResponse:
     test_list = proposals.list_of(application.entry)
     chosen = [int(key) for key in request.POST.get("tests", "").split() if key.isdecimal() and len(key) < 19]
     try:
-        risks = _risks(ListedTest.objects.listed().filter(test_list=test_list, pk__in=chosen))
+        risks = running.find_risks(ListedTest.objects.listed().filter(test_list=test_list, pk__in=chosen))
         if question := risk.ask(request, risks, application.get_absolute_url()):
             return question
         version = request.POST.get("version", "")
@@ -76,16 +74,6 @@ def run(request: HttpRequest, pk: int) -> HttpResponse:
         messages.error(request, str(error))
         return redirect(application)
     return redirect(assessment if assessment.state == Assessment.State.ASKED else application)
-
-
-def _risks(tests: Iterable[ListedTest]) -> list[risk.Risk]:
-    """Returns what the Run button of each saved experiment would ask the user to confirm."""
-    runnable = [test for test in tests if test.experiment and not test.experiment.problem]
-    return [
-        found
-        for version in basis.current_versions(runnable).values()
-        for found in risk.risks_to_confirm(outgoing.bound(version.to_engine()), version.experiment.target)
-    ]
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from django.utils import timezone
 
 from apps.applications.lookup import Application
-from apps.assessments.lists import basis, proposals, states
+from apps.assessments.lists import basis, proposals, running, states
 from apps.assessments.lists.models import ListedResult, ListedTest, shown_name
 from apps.assessments.lists.states import StateOfTest, Tally, Version
 from apps.assessments.models import Assessment
@@ -19,7 +19,6 @@ from apps.runs.models import Run
 from apps.schedules import permitted
 from engine.assessment.commands import estimates
 from engine.assessment.lists import selection
-from engine.errors import EngineError
 from engine.formats.text import count, join, recovery_time
 from engine.records.verdict import Verdict
 
@@ -204,14 +203,7 @@ class Content:
     @property
     def duration(self) -> str:
         """How long *Run all* usually takes."""
-        tests = [each.test for each in self.listed]
-        seconds = sum(test.duration for test in tests if not test.problem)
-        for version in basis.current_versions(tests).values():
-            try:
-                seconds += selection.experiment_step(version.to_engine()).duration
-            except EngineError:  # its row says why it can't run
-                continue
-        return estimates.about(seconds)
+        return estimates.about(running.estimate_duration([each.test for each in self.listed]))
 
     @cached_property
     def versions(self) -> list[Version]:
@@ -221,7 +213,7 @@ class Content:
     @cached_property
     def next_run(self) -> datetime | None:
         schedule = getattr(self.application.test_list, "schedule", None)
-        if not (schedule and schedule.enabled):
+        if not (schedule and schedule.enabled and self.listed):
             return None
         return next(iter(permitted.upcoming(schedule, timezone.now(), 1, permitted.freezes())), None)
 

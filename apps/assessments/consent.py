@@ -7,7 +7,7 @@ from apps.assessments.models import Assessment
 from apps.assessments.steps import experiments
 from apps.runs import gate
 from apps.runs.controls import approvals
-from apps.runs.models import Approval
+from apps.runs.models import Approval, is_by_hand
 from apps.targets.models import Target
 from engine.errors import Refused
 
@@ -48,9 +48,10 @@ def confirm(assessment: Assessment, typed: str) -> None:
 
 
 def ask(assessment: Assessment) -> None:
-    version = experiments.of_whole_plan(assessment.target, assessment.by).current
+    stand_in = experiments.of_whole_list if assessment.is_list else experiments.of_whole_plan
+    version = stand_in(assessment.target, assessment.by).current
     assert version is not None
-    on_page = assessment.trigger == "hand" and not assessment.attempts.exists()
+    on_page = is_by_hand(assessment.trigger) and not assessment.attempts.exists()
     assessment.approval = approvals.ask(
         version,
         assessment.by,

@@ -1,18 +1,25 @@
 """The notifications of an assessment. Its runs send none."""
 
 from apps.assessments import veiled
+from apps.assessments.lists.comparing import ChangeOfTest, find_changes
 from apps.assessments.models import Assessment, Finding
+from apps.assessments.steps.experiments import name_of_list
 from apps.notifications.event_kinds import About, Change, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
 from apps.targets.hidden import as_team_of
-from engine.formats.text import count
+from engine.assessment.lists.results import NOT_REACHED
+from engine.assessment.result import Report, ResultOfTest
+from engine.formats.text import count, shown
 from engine.records.verdict import Verdict
 
-MAX_LISTED = 10  # new findings
+MAX_LISTED = 10  # new findings, or tests under one heading
 
 
 def ended(assessment: Assessment) -> None:
+    if assessment.is_list:
+        _list_ended(assessment)
+        return
     rows = list(assessment.new_findings.filter(state=Finding.State.OPEN))
     with as_team_of(assessment.target):
         new = [row.shown.text for row in rows]
@@ -26,8 +33,7 @@ def ended(assessment: Assessment) -> None:
         title = "No new findings" if is_conclusive else "Assessment inconclusive"
     lines = [
         f"{assessment.report['headline']}{f' · {closed:,} closed' if closed else ''}.",
-        *new[:MAX_LISTED],
-        *([f"+{len(new) - MAX_LISTED} more"] if len(new) > MAX_LISTED else []),
+        *_shortened(new),
     ]
     is_quiet = is_conclusive and not (new or assessment.reason)
     _notify(
@@ -37,6 +43,48 @@ def ended(assessment: Assessment) -> None:
         lines,
         change=_change(len(new), closed),
     )
+
+
+def _list_ended(assessment: Assessment) -> None:
+    """Says which tests failed, got worse or better, and have no result."""
+    with as_team_of(assessment.target):
+        report, changed = Report.from_dict(assessment.report), find_changes(assessment)
+    undecided = [test for test in report.tests if test.verdict is Verdict.UNKNOWN]
+    skipped = [test for test in undecided if not test.run]
+    sections = {
+        "Failed": [_line(test) for test in report.tests if test.verdict is Verdict.VIOLATED],
+        "Got worse": [f"{each.title}: {each.text}" for each in changed if each.worse],
+        "Inconclusive": [_line(test) for test in undecided if test.run],
+        "Skipped": [test.title if test.text == NOT_REACHED else _line(test) for test in skipped],
+        "Got better": [f"{each.title}: {each.text}" for each in changed if not each.worse],
+    }
+    lines = [f"{report.headline}."]
+    if assessment.target_version:
+        lines.append(f"Version: {assessment.target_version}")
+    new = assessment.new_findings.filter(state=Finding.State.OPEN).count()
+    if of_findings := _change(new, assessment.closed_findings.count()):
+        lines.append(of_findings["text"])
+    for heading, tests in sections.items():
+        lines += [f"{heading}:", *_shortened([f"- {test}" for test in tests])] if tests else []
+    change = _main_change(changed, assessment.target_version) or of_findings
+    is_quiet = assessment.verdict == Verdict.HELD and not sections["Got worse"]
+    title = "Stopped" if assessment.state == Assessment.State.STOPPED else shown(assessment.verdict)
+    _notify(assessment, Severity.INFO if is_quiet else Severity.WARNING, title, lines, change=change)
+
+
+def _line(test: ResultOfTest) -> str:
+    return f"{test.title}: {test.text}" if test.text else test.title
+
+
+def _shortened(lines: list[str]) -> list[str]:
+    return [*lines[:MAX_LISTED], f"+{len(lines) - MAX_LISTED} more"] if len(lines) > MAX_LISTED else lines
+
+
+def _main_change(changed: list[ChangeOfTest], version: str) -> Change | None:
+    if not changed:
+        return None
+    main = max(changed, key=lambda each: each.worse)
+    return Change(worse=main.worse, text=f"{main.title}: {main.text}", version=version or None)
 
 
 def _change(new: int, fixed: int) -> Change | None:
@@ -59,14 +107,15 @@ def _notify(
 ) -> None:
     stored = {"reason": assessment.reason, "lines": lines}
     with as_team_of(assessment.target):
-        shown = veiled.shown(stored, assessment.involved)
+        visible = veiled.shown(stored, assessment.involved)
+    name = name_of_list(assessment.target) if assessment.is_list else None
     notify(
         severity,
-        f"{title}: {assessment.target.name}",
-        "\n".join(filter(None, [shown["reason"], *shown["lines"]])),
+        f"{title}: {name or assessment.target.name}",
+        "\n".join(filter(None, [visible["reason"], *visible["lines"]])),
         target=assessment.target_id,
         path=assessment.get_absolute_url(),
         key=key,
-        about=About(Event.ASSESSMENT, verdict=assessment.verdict or None, change=change),
+        about=About(Event.ASSESSMENT, name, verdict=assessment.verdict or None, change=change),
         trigger=assessment.trigger,
     )

@@ -18,7 +18,7 @@ from apps.reports.resilience import STALE_AFTER
 from apps.runs.models import Approval, Figures, Injection, Run
 from apps.runs.scoring.outcomes import last_tested
 from apps.schedules import history
-from apps.schedules.models import Schedule, Slot
+from apps.schedules.models import Schedule, Slot, with_has_tests
 from apps.targets.documents import deleted
 from apps.targets.models import Environment, Target
 from engine.formats.text import join, shown
@@ -227,7 +227,9 @@ def _invalid() -> list[Item]:
     experiments = experiments.annotate(
         is_scheduled=Exists(Schedule.objects.filter(experiment=OuterRef("pk")))
     )
-    schedules = Schedule.objects.filter(assesses__icontains=deleted.MARK).select_related("experiment")
+    is_empty_list = Q(test_list__isnull=False, has_tests=False, enabled=True)
+    schedules = with_has_tests(Schedule.objects.select_related("experiment"))
+    schedules = schedules.filter(Q(assesses__icontains=deleted.MARK) | is_empty_list)
     not_starting = "Its scheduled runs don't start"
     rows = [
         *(

@@ -21,6 +21,7 @@ ASSESSED = "assessment/"  # begins the origin of the archived experiments that a
 WHOLE_PLAN = (
     f"{ASSESSED}plan"  # the origin of the one that stands for an assessment in approvals and schedules
 )
+WHOLE_LIST = f"{ASSESSED}list"  # the same for an application's list of tests
 LISTED = ~models.Q(archived=True, origin__startswith=ASSESSED)
 
 
@@ -61,6 +62,8 @@ class Experiment(models.Model):
     def get_absolute_url(self) -> str:
         if self.archived and self.origin == WHOLE_PLAN:
             return reverse("targets:detail", args=[self.target_id])
+        if self.archived and self.origin == WHOLE_LIST:
+            return reverse("applications:detail", args=[self.target_id])
         return reverse("experiments:detail", args=[self.pk])
 
     @property

@@ -33,8 +33,8 @@ def of_schedule(
     about: About, trigger: str, team: int | None, others: set[Route], is_change: bool
 ) -> set[Route]:
     """Skips a destination whose address already gets the message through one of the `others`."""
-    source, _, number = trigger.partition(" ")
-    if source != "schedule" or not number.isdecimal():
+    source, _, number = trigger.rpartition(" ")
+    if not source.endswith("schedule") or not number.isdecimal():
         return set()
     applies = {When.ALWAYS: True, When.FAILURE: about.is_failure, When.CHANGE: is_change}
     routes = Route._base_manager.filter(

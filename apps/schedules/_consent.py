@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from apps.assessments import agreed_kills, planning
 from apps.assessments.planning import Planned
+from apps.experiments import outgoing, risk
+from apps.experiments.services import check
 from apps.schedules.models import Schedule
 from engine.assessment import Options
 from engine.assessment.cluster import planning as of_store
@@ -62,6 +64,18 @@ def choices(schedule: Schedule) -> list[Choice]:
     return [
         Choice(token, f"{capitalize(kill.verb)} {kill.service} ({kill.question})", token in agreed)
         for token, kill in kills
+    ]
+
+
+def find_risks(schedule: Schedule) -> list[risk.Risk]:
+    """Returns the data at risk in the steps that only *Allow data loss* permits. Raises EngineError."""
+    if not (schedule.assesses or {}).get("allow_data_loss"):
+        return []
+    steps = limited(schedule, _planned(schedule, rehearse=True)).plan.steps
+    return [
+        found
+        for definition, target in (check(step.document) for step in steps if step.may_lose_data)
+        for found in risk.risks(outgoing.bound(definition), target)
     ]
 
 

@@ -6,6 +6,7 @@ class SchedulesConfig(AppConfig):
     label = "schedules"
 
     def ready(self) -> None:
+        from apps.assessments.lists import editing
         from apps.experiments.services import ON_CHANGE
         from apps.runs import gate
         from apps.schedules import assessing, responsible, rules
@@ -15,4 +16,5 @@ class SchedulesConfig(AppConfig):
         gate.RULES.append(rules.check)
         guard_rails.OTHER_RULES.append(rules.has_freeze_periods)
         ON_CHANGE.append(responsible.take_over_schedules)
+        editing.ON_CHANGE += [responsible.take_over_list, assessing.follow_list]
         targets.ON_CHANGE.append(assessing.follow_change)

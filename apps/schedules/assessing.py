@@ -1,26 +1,36 @@
-"""Schedules that start an assessment. Their experiment only stands for it, and gives them their service."""
+"""Schedules that start an assessment, or all tests of an application's list.
+
+Their experiment only stands for that, and gives them their name and their service.
+"""
 
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from datetime import datetime
 from functools import partial
 
 from django.contrib.auth.models import User
 from django.db import transaction
+from django.db.models import Q
 
 from apps.accounts.visibility import everything
 from apps.assessments import agreed_kills, findings, options, planning, services, veiled
+from apps.assessments.lists import proposals, running
+from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.assessments.models import Assessment
 from apps.assessments.planning import Planned
 from apps.assessments.queries import plan_of, report_of
 from apps.assessments.steps import experiments
+from apps.rights import By
 from apps.runs.controls.approvals import ApprovalNeeded
+from apps.runs.models import SCHEDULE, Run
+from apps.runs.workers import turns
 from apps.schedules import _consent, rules
 from apps.schedules.models import Schedule, Slot
 from apps.targets.documents import deleted
 from apps.targets.guard_rails import why_not_at
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
+from apps.targets.names import find_service
 from apps.targets.services import Change
 from engine.assessment import Options
 from engine.assessment.call_question import continuing
@@ -28,6 +38,10 @@ from engine.errors import BadInput, EngineError, Problem, Refused
 
 OPTIONS = tuple(key for key in options.KEYS if key != "failover_command")  # an experiment can schedule that
 KEYS = ("service", *OPTIONS)
+
+
+class Busy(Refused):
+    """Other work is active on the application, and the slot waits for its end."""
 
 
 def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
@@ -49,12 +63,41 @@ def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Proble
         schedule.agreed = sorted(agreed_kills.of_plan(plan, involved))
         transaction.on_commit(partial(_consent.agree_to_fallbacks, schedule))
     schedule.experiment, schedule.assesses = experiments.of_whole_plan(service, by), wanted.to_dict()
+    schedule.test_list = None
     return []
+
+
+def take_list(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Problem]:
+    """Makes it the schedule of a list, which is also its consent. `application` is its entry service, or that name."""
+    entry = data.get("application") or schedule.experiment.target
+    if not isinstance(entry, Target):
+        entry = find_service(str(entry), where="application")
+    test_list = proposals.list_of(entry)
+    ListOfTests._base_manager.select_for_update().get(pk=test_list.pk)  # so that two saves take turns
+    if other := Schedule._base_manager.filter(test_list=test_list).exclude(pk=schedule.pk).first():
+        return [Problem("application", f"Its tests already have schedule {other.pk}. Change that schedule.")]
+    schedule.test_list, schedule.experiment = test_list, experiments.of_whole_list(entry, by)
+    schedule.assesses, schedule.agreed, schedule.duration = None, None, _duration_of(test_list)
+    why = "A list has its own settings. Change them on the application's page."
+    return [Problem(key, why) for key in OPTIONS if data.get(key)]
+
+
+def follow_list(test_list: ListOfTests, _by: By) -> None:
+    """Keeps the duration that status pages announce up to date."""
+    if schedules := Schedule._base_manager.filter(test_list=test_list):
+        schedules.update(duration=_duration_of(test_list))
+
+
+def _duration_of(test_list: ListOfTests) -> float:
+    with everything():
+        return running.estimate_duration(list(ListedTest.objects.listed().filter(test_list=test_list)))
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_change(change: Change) -> None:
-    """Gives a renamed or deleted service its new name in `only`, and in the name of its own scheduled assessments."""
+    """Gives a renamed or deleted service its new name in `only`, and in the names of schedules."""
+    for entry in Target.objects.filter(pk__in=Schedule.objects.values("test_list__entry")):
+        experiments.of_whole_list(entry, change.by)  # the map decides what an application is called
     if change.name == change.former_name:
         return
     names = {change.former_name: change.name or deleted.mark(change.former_name)}
@@ -67,19 +110,46 @@ def follow_change(change: Change) -> None:
 
 
 def prepare(schedule: Schedule) -> Planned | EngineError:
-    """With the roles of the responsible user. For a name without an account, it covers the team of the service."""
-    service, wanted = schedule.experiment.target, Options.from_dict(schedule.assesses or {})
+    """Returns the plan of a slot, or why it has none. A plan is made only while no fault distorts it."""
+    if obstacle := _find_obstacle(schedule):
+        return obstacle
     user = User.objects.filter(username=schedule.created_by).first()
     try:
-        if user:
-            return _consent.with_agreed_writes(schedule, wanted, partial(services.prepare, service, by=user))
-        with as_team_of(service):
-            plan = partial(services.prepare, service, by=schedule.created_by)
-            return _consent.with_agreed_writes(schedule, wanted, plan)
+        with nullcontext() if user else as_team_of(schedule.experiment.target):
+            planned = make_plan(schedule, user or schedule.created_by)
     except EngineError:  # its text may name the services of other teams
-        return Refused(
-            "Assessment not started: chaosboard can't create its plan.", "Save the schedule again to see why."
-        )
+        remedy = "Select Run now to see why."
+        return Refused("Assessment not started: chaosboard can't create its plan.", remedy)
+    return _find_obstacle(schedule) or planned  # planning takes seconds
+
+
+def _find_obstacle(schedule: Schedule) -> Refused | None:
+    """Returns why the schedule's assessment can't begin now. It is Busy if the slot should wait."""
+    if schedule.test_list_id and schedule.problem:
+        return Refused(schedule.problem)
+    if schedule.busy != Schedule.Busy.QUEUE:
+        return None
+    entry, own = schedule.experiment.target_id, Q(trigger=f"{SCHEDULE}{schedule.pk}")
+    if earlier := Assessment.objects.filter(own, state__in=Assessment.UNDER_WAY).values("pk").first():
+        return Refused(f"Assessment {earlier['pk']} of this schedule is still active.")
+    application = turns.services_in_turn_with([entry])
+    is_in_way = Q(target__in=application, state__in=Assessment.UNDER_WAY)
+    is_in_way |= Q(target=entry, state=Assessment.State.ASKED) & ~own  # its own request is used again
+    if other := Assessment.objects.filter(is_in_way).values("pk").last():
+        return Busy(f"Waiting for assessment {other['pk']} to end.")
+    if run := Run.objects.hitting(application).filter(state__in=Run.ACTIVE).values("pk").last():
+        return Busy(f"Waiting for run {run['pk']} to end.")
+    return None
+
+
+def make_plan(schedule: Schedule, by: By) -> Planned:
+    """Plans with the roles of `by`, or with those of the present reader for a name. Raises EngineError."""
+    if schedule.test_list:
+        return running.prepare(schedule.test_list, by)
+    wanted = Options.from_dict(schedule.assesses or {})
+    return _consent.with_agreed_writes(
+        schedule, wanted, partial(services.prepare, schedule.experiment.target, by=by)
+    )
 
 
 def make_way(schedule: Schedule) -> list[int]:
@@ -87,7 +157,7 @@ def make_way(schedule: Schedule) -> list[int]:
     if schedule.busy != Schedule.Busy.REPLACE:
         return []
     active = Assessment.objects.filter(target=schedule.experiment.target, state__in=Assessment.ACTIVE)
-    earlier = list(active.filter(trigger__startswith="schedule ", resumed_by=""))
+    earlier = list(active.filter(trigger__startswith=SCHEDULE, resumed_by=""))
     for assessment in earlier:
         services.stop(assessment, f"schedule {schedule.pk}")
     return [assessment.pk for assessment in earlier]
@@ -107,23 +177,33 @@ def start(slot: Slot, prepared: Planned | EngineError) -> None:
     if isinstance(prepared, EngineError):
         raise prepared
     schedule = slot.schedule
-    prepared = _beginning_with_untried(schedule, _consent.limited(schedule, prepared))
-    Schedule.objects.filter(pk=schedule.pk).update(duration=prepared.plan.duration)
-    service, wanted = schedule.experiment.target, Options.from_dict(schedule.assesses or {})
     try:
-        slot.assessment = started = services.begin(
-            service, wanted, by=schedule.created_by, trigger=f"schedule {schedule.pk}", prepared=prepared
-        )
+        slot.assessment = started = begin(schedule, prepared, schedule.created_by, f"{SCHEDULE}{schedule.pk}")
     except EngineError as error:
-        with as_team_of(service):
+        with as_team_of(schedule.experiment.target):
             raise Refused(veiled.shown({"reason": str(error)}, prepared.involved)["reason"]) from None
     if started.state == Assessment.State.ASKED and started.approval:
         raise ApprovalNeeded(started.approval)
 
 
+def begin(schedule: Schedule, planned: Planned, by: By, trigger: str, confirmation: str = "") -> Assessment:
+    """Starts the plan, or asks for the approval that the environment requires. Raises EngineError."""
+    if not schedule.test_list:
+        planned = _beginning_with_untried(schedule, _consent.limited(schedule, planned))
+    Schedule.objects.filter(pk=schedule.pk).update(duration=planned.plan.duration)
+    if schedule.test_list:
+        return running.start(
+            schedule.test_list, by=by, trigger=trigger, confirmation=confirmation, prepared=planned
+        )
+    service, wanted = schedule.experiment.target, Options.from_dict(schedule.assesses or {})
+    return services.begin(
+        service, wanted, by=by, trigger=trigger, confirmation=confirmation, prepared=planned
+    )
+
+
 def stop_outside_of_hours(now: datetime) -> None:
     """An assessment has many runs, and a freeze period may begin between them. Whoever resumes it decides anew."""
-    scheduled = Assessment.objects.filter(trigger__startswith="schedule ", resumed_by="")
+    scheduled = Assessment.objects.filter(trigger__startswith=SCHEDULE, resumed_by="")
     for assessment in scheduled.filter(state__in=Assessment.UNDER_WAY).defer("plan", "report"):
         why = rules.why_wrong_time(rules.find_schedule(assessment.trigger), assessment.target, now)
         if why := why or why_not_at(now, assessment.target.environment):

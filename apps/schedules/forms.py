@@ -33,6 +33,7 @@ class ScheduleForm(forms.Form):
         required=False,
         help_text="The assessment may kill, stop and restart nodes, as listed in its current plan.",
     )
+    application = forms.ModelChoiceField(Target.objects.none(), required=False, widget=forms.HiddenInput)
     restart = forms.BooleanField(label="Restart a service that stays broken", required=False)
     tipping_point = forms.BooleanField(label="Find the tipping point", required=False)
     quick = forms.BooleanField(label="Quick assessment", required=False)
@@ -93,7 +94,7 @@ class ScheduleForm(forms.Form):
     busy = forms.ChoiceField(
         label="While another run is active",
         choices=Schedule.Busy.choices,
-        initial="skip",
+        initial="queue",
         required=False,
     )
     notify = forms.ModelMultipleChoiceField(
@@ -107,7 +108,7 @@ class ScheduleForm(forms.Form):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, label_suffix="", **kwargs)
         self.fields["experiment"].queryset = Experiment.objects.filter(archived=False)
-        self.fields["service"].queryset = Target.objects.all()
+        self.fields["service"].queryset = self.fields["application"].queryset = Target.objects.all()
         self.fields["notify"].queryset = Route.objects.select_related("team")
         self.fields["notify"].label_from_instance = _destination_label
 
@@ -116,12 +117,13 @@ class ScheduleForm(forms.Form):
         """The selected service, or that of the selected experiment, also while other fields are invalid."""
         self.is_valid()
         experiment = self.cleaned_data.get("experiment")
-        return experiment.target if experiment else self.cleaned_data.get("service")
+        service = self.cleaned_data.get("service") or self.cleaned_data.get("application")
+        return experiment.target if experiment else service
 
     def clean(self) -> dict[str, Any]:
         cleaned = super().clean() or {}
-        if not (
-            cleaned.get("experiment") or cleaned.get("service") or {"experiment", "service"} & {*self.errors}
+        if not any(
+            cleaned.get(name) or name in self.errors for name in ("experiment", "service", "application")
         ):
             self.add_error("experiment", "Select an experiment.")
         return cleaned
@@ -129,7 +131,7 @@ class ScheduleForm(forms.Form):
     def values(self) -> dict[str, object]:
         data = dict(self.cleaned_data)
         data["catch_up"] = data["catch_up"] or Schedule.CatchUp.SKIP.value
-        data["busy"] = data["busy"] or Schedule.Busy.SKIP.value
+        data["busy"] = data["busy"] or Schedule.Busy.QUEUE.value
         if not (data["service"] and data["fail_on"]):  # only an assessment takes it
             del data["fail_on"]
         data["notify"] = list(data["notify"])

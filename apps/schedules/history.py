@@ -36,7 +36,7 @@ def newest_rows(slots: QuerySet[Slot], count: int) -> list[Row]:
 
 def _row_of(slot: Any) -> Row:
     run = slot.run
-    if run and run.state == Run.State.QUEUED:
+    if slot.waiting_since or (run and run.state == Run.State.QUEUED):
         return Row(slot, None, "Queued", "go", slot.reason)
     if slot.is_stopped_early:
         return Row(slot, None, "Not started", "bad", run.stop_reason)

@@ -1,12 +1,20 @@
 """Schedules, and one row for each slot, so that no slot can start twice."""
 
 from django.db import models
+from django.utils.functional import cached_property
 from django.utils.timezone import now
 
 from apps.accounts.visibility import VisibleManager
+from apps.assessments.lists.models import ListedTest
 from apps.hours.cron import Delay
 from apps.notifications.event_kinds import When
 from apps.targets.documents import deleted
+
+
+def with_has_tests(schedules: "models.QuerySet[Schedule]") -> "models.QuerySet[Schedule]":
+    """Reads `has_tests` together with the schedules."""
+    listed = ListedTest.objects.listed().filter(test_list=models.OuterRef("test_list"))
+    return schedules.annotate(has_tests=models.Exists(listed))
 
 
 class Schedule(models.Model):
@@ -36,7 +44,7 @@ class Schedule(models.Model):
         "while another run is active",
         max_length=10,
         choices=Busy,
-        default=Busy.SKIP,
+        default=Busy.QUEUE,
         db_default="skip",
         help_text="on the same service",
     )
@@ -84,8 +92,19 @@ class Schedule(models.Model):
         return f"{self.experiment}: {self.cron} ({self.timezone})"
 
     @property
+    def is_assessment(self) -> bool:
+        """Whether it starts an assessment, whose plan may be a list. Its experiment then only stands for that."""
+        return bool(self.assesses or self.test_list_id)
+
+    @cached_property
+    def has_tests(self) -> bool:
+        return bool(ListedTest.objects.listed().filter(test_list=self.test_list_id).exists())
+
+    @property
     def problem(self) -> str:
         """Why its runs can't start, or ""."""
+        if self.test_list_id:
+            return "" if self.has_tests else "The list has no tests. Add one on the application's page."
         if self.assesses is None:
             return str(self.experiment.problem)
         return next(filter(None, map(deleted.find_problem, self.assesses.get("only", ()))), "")
@@ -162,6 +181,9 @@ class Slot(models.Model):
         "runs.Approval", models.SET_NULL, null=True, related_name="slots", help_text="that its run waits for"
     )
     assessment = models.ForeignKey("assessments.Assessment", models.SET_NULL, null=True, related_name="+")
+    waiting_since = models.DateTimeField(
+        null=True, db_index=True, help_text="while its assessment waits for other work on the application"
+    )
 
     objects = VisibleManager()
 

@@ -4,14 +4,16 @@ from collections import defaultdict
 
 from django.contrib.auth.models import User
 from django.db import transaction
-from django.db.models import OuterRef, Subquery
+from django.db.models import OuterRef, Q, Subquery
 from django.urls import reverse
 
 from apps.accounts.roles import load_roles
+from apps.assessments.lists.models import ListOfTests
 from apps.experiments.models import Experiment, ExperimentVersion, FaultService
 from apps.notifications.event_kinds import About, Event
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
+from apps.rights import By
 from apps.runs import gate
 from apps.schedules.models import Schedule
 from apps.targets.models import Target
@@ -25,7 +27,17 @@ def assign(schedule: Schedule, username: str) -> None:
 
 def take_over_schedules(experiment: Experiment, user: User) -> None:
     """Makes the user who has changed an experiment responsible for its schedules."""
-    for schedule in Schedule._base_manager.filter(experiment=experiment).exclude(created_by=user.username):
+    _take_over(Q(experiment=experiment), user)
+
+
+def take_over_list(test_list: ListOfTests, by: By) -> None:
+    """Makes the user who has changed a list responsible for its schedule. A command is no user."""
+    if isinstance(by, User):
+        _take_over(Q(test_list=test_list), by)
+
+
+def _take_over(changed: Q, user: User) -> None:
+    for schedule in Schedule._base_manager.filter(changed).exclude(created_by=user.username):
         assign(schedule, user.username)
         schedule.save(update_fields=["created_by", "has_account"])
 

@@ -10,14 +10,13 @@ from apps.assessments.models import Assessment
 from apps.monitors.models import Incident
 from apps.monitors.rollup import disturbed
 from apps.runs import gate
-from apps.runs.models import Run, assessment_behind
+from apps.runs.models import SCHEDULE, Run, assessment_behind
 from apps.schedules import permitted
 from apps.schedules.models import Freeze, FreezeCalendar, Schedule
 from apps.targets.hidden import neutral
 from apps.targets.models import Environment, Target
 from engine.errors import Refused
 
-TRIGGER = "schedule "  # begins the trigger of its runs and assessments; its number follows
 CLOSING_TIME = timedelta(minutes=2)  # that the monitor gets to close the incident which a run has caused
 
 
@@ -31,7 +30,7 @@ def check(request: gate.Request, services: Sequence[Target]) -> None:
     if assessment:  # whoever resumes it has decided anew
         unattended = Assessment.objects.filter(pk=assessment, resumed_by="")
         trigger = unattended.values_list("trigger", flat=True).first() or ""
-    if not trigger.startswith(TRIGGER):
+    if not trigger.startswith(SCHEDULE):
         return
     schedule = find_schedule(trigger)
     if not assessment and not request.has_begun:  # turning a schedule off does not abort its active run
@@ -47,7 +46,7 @@ def check(request: gate.Request, services: Sequence[Target]) -> None:
 
 def find_schedule(trigger: str) -> Schedule | None:
     """Returns the schedule that the trigger names, or None if it was deleted."""
-    schedule: Schedule | None = Schedule.objects.filter(pk=int(trigger.removeprefix(TRIGGER))).first()
+    schedule: Schedule | None = Schedule.objects.filter(pk=int(trigger.removeprefix(SCHEDULE))).first()
     return schedule
 
 

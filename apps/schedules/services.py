@@ -12,20 +12,26 @@ from django.urls import reverse
 from django.utils import timezone
 
 from apps import hours, sites
+from apps.assessments.lists import running
+from apps.assessments.lists.models import ListedTest
+from apps.assessments.models import Assessment
 from apps.assessments.planning import Planned
+from apps.audit.log import record
+from apps.audit.models import Entry
 from apps.audit.origin import acting
-from apps.experiments import other_services
+from apps.experiments import other_services, outgoing, risk
 from apps.experiments.demo_experiments import needs_stopped_demo
 from apps.experiments.models import Experiment
 from apps.hours import cron
 from apps.notifications.event_kinds import About, Event, When
 from apps.notifications.models import Severity
 from apps.notifications.services import notify
+from apps.rights import By
 from apps.runs import gate
 from apps.runs.controls.approvals import ApprovalNeeded
-from apps.runs.models import Run, assessment_behind
+from apps.runs.models import RUN_NOW, SCHEDULE, Run, assessment_behind
 from apps.runs.services import abort, request_run
-from apps.schedules import _destinations, assessing, permitted, responsible, rules
+from apps.schedules import _consent, _destinations, assessing, permitted, responsible, rules
 from apps.schedules.models import Schedule, Slot
 from engine.assessment import Options
 from engine.errors import BadInput, EngineError, Problem, Refused
@@ -37,6 +43,7 @@ MAX_DELAY = timedelta(seconds=60)  # a slot found later than this counts as miss
 # A slot that lies further ahead was recorded by a clock that has been put right since. It must be more than the clocks
 # of several schedulers differ, or they would start slots twice.
 MAX_LEAD = timedelta(minutes=10)
+PILES_UP = "An earlier run of this schedule is still queued."
 
 log = logging.getLogger(__name__)
 
@@ -47,6 +54,7 @@ def save_schedule(data: Mapping[str, object], *, by: str, instance: Schedule | N
 
     `notify` lists destinations, as rows or names, and `notify_when` is a value of `When`.
     With `service` in place of `experiment`, the schedule starts an assessment: see `assessing.KEYS`.
+    With `application`, an entry service or its name, it runs that application's list, which has only one schedule.
     """
     schedule = instance or Schedule()
     stored = Schedule.objects.filter(pk=schedule.pk).first()  # the form may have changed `instance` already
@@ -100,6 +108,11 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
     """What it starts."""
     if data.get("service") and data.get("experiment"):
         return [Problem("service", "Select either an experiment or a service to assess.")]
+    names_other = data.get("service") or data.get("experiment")
+    if data.get("application") and names_other:
+        return [Problem("application", "Select only one of application, experiment and service.")]
+    if data.get("application") or (schedule.test_list_id and not names_other):
+        return assessing.take_list(schedule, data, by)
     if data.get("service") or (schedule.assesses and "experiment" not in data):
         return assessing.take(schedule, data, by)
     problems = [Problem(key, "Select a service to assess.") for key in assessing.KEYS if data.get(key)]
@@ -111,6 +124,7 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
             problems.append(Problem("experiment", "Select an experiment."))
         else:
             schedule.experiment, schedule.assesses, schedule.duration = experiment, None, None
+            schedule.test_list = None
     if not problems and (version := schedule.experiment.current):
         try:
             if data.get("enabled", schedule.enabled):
@@ -130,7 +144,7 @@ def _service_keys(schedule: Schedule) -> list[int]:
 
 
 def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
-    keys = (*KEYS, *assessing.KEYS, "notify", "notify_when")
+    keys = (*KEYS, *assessing.KEYS, "application", "notify", "notify_when")
     problems = [
         Problem(str(key), f"unknown key; there are: {', '.join(keys)}") for key in data if key not in keys
     ]
@@ -170,12 +184,42 @@ def delete_schedule(schedule: Schedule) -> str:
     return "Schedule deleted. Its runs are kept."
 
 
+def find_risks(schedule: Schedule) -> list[risk.Risk]:
+    """Returns the data at risk that a user must confirm before *Run now*. Raises EngineError."""
+    experiment = schedule.experiment
+    if schedule.test_list_id:
+        return running.find_risks(ListedTest.objects.listed().filter(test_list=schedule.test_list_id))
+    if schedule.assesses:
+        return _consent.find_risks(schedule)
+    if experiment.archived or experiment.current is None:  # the start is refused
+        return []
+    return risk.risks_to_confirm(outgoing.bound(experiment.current.to_engine()), experiment.target)
+
+
+def run_now(schedule: Schedule, by: By, confirmation: str = "") -> Run | Assessment:
+    """Starts what the schedule runs, as the user's own request. Only the schedule's destinations apply to it.
+
+    Raises EngineError. An experiment that needs an approval raises ApprovalNeeded, and an assessment waits for it.
+    """
+    trigger = f"{RUN_NOW}{schedule.pk}"
+    if schedule.is_assessment:
+        gate.check_early(gate.Request(schedule.experiment.target, trigger=trigger))  # planning sends requests
+        started = assessing.begin(schedule, assessing.make_plan(schedule, by), by, trigger, confirmation)
+    else:
+        started = request_run(schedule.experiment, by=str(by), trigger=trigger, confirmation=confirmation)
+    if isinstance(started, Run) or started.state != Assessment.State.ASKED:
+        record(Entry.Action.STARTED, "schedule", str(schedule), by=str(by))
+    return started
+
+
 def tick(now: datetime | None = None) -> list[Slot]:
     """Starts the runs that are due and records missed slots. Returns the slots that this call created."""
     now = now or timezone.now()
     made: list[Slot] = []
     responsible.stop_schedules_without_user()
     assessing.stop_outside_of_hours(now)
+    for slot in Slot.objects.filter(waiting_since__isnull=False).order_by("waiting_since", "pk"):
+        _start(slot, now)
     for schedule in _due(now).select_related("experiment__target__environment"):
         try:
             made += _tick(schedule, now)
@@ -221,7 +265,7 @@ def _tick(schedule: Schedule, now: datetime) -> list[Slot]:
         return [slot] if is_new else []
     missed = [_missed_slot(schedule, time, now) for time in older]
     if now - newest <= MAX_DELAY or schedule.catch_up == Schedule.CatchUp.NEWEST:
-        made = _start(schedule, newest, assessing.prepare(schedule) if schedule.assesses else None)
+        made = _start(Slot(schedule=schedule, fire_time=newest), now)
     else:
         missed.append(_missed_slot(schedule, newest, now))
         made = None
@@ -239,24 +283,42 @@ def _missed_slot(schedule: Schedule, time: datetime, now: datetime) -> Slot:
     return Slot(schedule=schedule, fire_time=time, state=Slot.State.MISSED, reason=reason)
 
 
-@transaction.atomic
-def _start(schedule: Schedule, time: datetime, prepared: Planned | EngineError | None = None) -> Slot | None:
-    """Creates the slot and its run in one transaction; None if another scheduler created the slot.
+def _start(slot: Slot, now: datetime) -> Slot | None:
+    """Stores a new or waiting slot and its run in one transaction; None if another scheduler was faster."""
+    prepared = assessing.prepare(slot.schedule) if slot.schedule.is_assessment else None
+    with transaction.atomic():
+        if not _claim(slot):
+            return None
+        _start_claimed(slot, prepared, now)
+    return slot
 
-    `prepared` is the plan of an assessment, or why there is none.
-    """
+
+def _claim(slot: Slot) -> bool:
+    if slot.pk:
+        return bool(Slot.objects.filter(pk=slot.pk).exclude(waiting_since=None).update(waiting_since=None))
     try:
         with transaction.atomic():
-            slot = Slot.objects.create(schedule=schedule, fire_time=time)
+            slot.save()
     except IntegrityError:
-        return None
-    target, trigger = schedule.experiment.target, f"schedule {schedule.pk}"
+        return False
+    return True
+
+
+def _start_claimed(slot: Slot, prepared: Planned | EngineError | None, now: datetime) -> None:
+    """`prepared` is the plan of an assessment, or why there is none."""
+    schedule, time, since = slot.schedule, slot.fire_time, slot.waiting_since or now
+    target, trigger = schedule.experiment.target, f"{SCHEDULE}{schedule.pk}"
+    slot.waiting_since, slot.reason = None, ""
     try:
         if why := permitted.why_not(schedule, time, permitted.freezes()):  # such a time is never caught up
             raise gate.WrongTime(why)
+        if schedule.slots.filter(waiting_since__isnull=False, fire_time__lt=time).exists():
+            raise Refused(PILES_UP)
+        if isinstance(prepared, assessing.Busy) and schedule.enabled and now - since <= gate.MAX_QUEUED:
+            raise prepared
         version = None if prepared else schedule.experiment.current
         gate.check(
-            gate.Request(target, version, trigger, asked_at=time)
+            gate.Request(target, version, trigger, asked_at=time, queued_for=now - since)
         )  # before other runs are aborted for it
         _make_way(schedule)
         with acting(schedule.created_by, trigger):
@@ -265,6 +327,8 @@ def _start(schedule: Schedule, time: datetime, prepared: Planned | EngineError |
             else:
                 slot.run = request_run(schedule.experiment, by=schedule.created_by, trigger=trigger)
             slot.state = Slot.State.STARTED
+    except assessing.Busy as error:
+        slot.waiting_since, slot.reason = since, error.message
     except gate.WrongTime as error:  # this is planned, so no notification is sent
         slot.state, slot.reason = Slot.State.SKIPPED, error.message
     except rules.OpenIncident as error:
@@ -276,7 +340,6 @@ def _start(schedule: Schedule, time: datetime, prepared: Planned | EngineError |
         slot.state, slot.reason = Slot.State.REFUSED, str(error)
         _tell(slot)
     slot.save()
-    return slot
 
 
 def _tell(slot: Slot) -> None:
@@ -297,17 +360,21 @@ def _tell(slot: Slot) -> None:
 
 def _make_way(schedule: Schedule) -> None:
     """Raises Refused where the run should not wait for the other runs of its service."""
+    if schedule.busy == Schedule.Busy.QUEUE:
+        if Run.objects.filter(trigger=f"{SCHEDULE}{schedule.pk}", state=Run.State.QUEUED).exists():
+            raise Refused(PILES_UP)
+        return
     target = schedule.experiment.target
     others = list(Run.objects.hitting(_service_keys(schedule)).filter(state__in=Run.ACTIVE).order_by("pk"))
-    if schedule.assesses:
+    if schedule.is_assessment:
         replaced = assessing.make_way(schedule)
         others = [run for run in others if assessment_behind(run.trigger) not in replaced]
     own = [run for run in others if run.target_id == target.pk or run.target.team_id == target.team_id]
-    scheduled = [run for run in own if run.trigger.startswith("schedule ")]
+    scheduled = [run for run in own if run.is_scheduled]
     if schedule.busy == Schedule.Busy.REPLACE and len(scheduled) == len(others):
         for run in others:
             abort(run, f"schedule {schedule.pk}")
-    elif others and (schedule.busy != Schedule.Busy.QUEUE or len(others) > 1):  # or they would pile up
+    elif others:
         run = others[0]
         what = "is active" if run.state == Run.State.RUNNING else "is queued"
         service = target.name if target.pk in run.service_keys else "A service with a fault"

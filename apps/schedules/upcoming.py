@@ -7,7 +7,7 @@ from typing import NamedTuple
 from django.db.models import Case, F, Q, QuerySet, When
 
 from apps.schedules import permitted
-from apps.schedules.models import Schedule
+from apps.schedules.models import Schedule, with_has_tests
 
 
 class Start(NamedTuple):
@@ -23,7 +23,8 @@ def next_starts(schedules: QuerySet[Schedule], now: datetime, limit: int) -> lis
     """
     is_uncertain = Q(delay__gt=0) | Q(since__gt=F("planned_at"))
     rows = (
-        schedules.filter(enabled=True)
+        with_has_tests(schedules)
+        .filter(Q(test_list=None) | Q(has_tests=True), enabled=True)
         .exclude(experiment__target__demo="off")
         .filter(experiment__problem="")
         .select_related("experiment__target__environment")

@@ -12,5 +12,6 @@ urlpatterns = [
     path("add/", views.add, name="add"),
     path("preview/", views.preview, name="preview"),
     path("<int:pk>/edit/", views.edit, name="edit"),
+    path("<int:pk>/run/", views.run_now, name="run"),
     path("<int:pk>/delete/", views.delete, name="delete"),
 ]

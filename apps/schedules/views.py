@@ -6,20 +6,26 @@ from zoneinfo import ZoneInfo
 from cronsim import CronSimError
 from django.conf import settings
 from django.contrib import messages
-from django.http import HttpRequest, HttpResponse
+from django.http import Http404, HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
+from django.urls import reverse
 from django.utils import timezone
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import deletions, hours, paging
+from apps.assessments.lists import running
+from apps.assessments.lists.models import ListedTest
+from apps.assessments.models import Assessment
+from apps.assessments.steps.experiments import name_of_list
 from apps.audit import versions
 from apps.experiments import outgoing, risk
 from apps.experiments.models import Experiment
 from apps.hours import cron
 from apps.notifications.providers import AddressForm
+from apps.runs.controls.approvals import ApprovalNeeded
 from apps.schedules import _consent, _destinations, calendars, history, permitted, services
 from apps.schedules.forms import CalendarForm, FreezeForm, ScheduleForm
-from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot
+from apps.schedules.models import Freeze, FreezeCalendar, Schedule, Slot, with_has_tests
 from apps.targets.models import Target
 from engine.assessment import Options
 from engine.errors import BadInput, EngineError, Problem
@@ -27,6 +33,7 @@ from engine.formats import units
 from engine.formats.text import count
 
 MAX_FREEZES = 10  # shown, besides those that can be deleted here
+WEEKLY = "Tuesdays at 10:00"  # for a list: the team is at work, and has the rest of the week for a fix
 page = require_http_methods(["GET", "HEAD", "POST"])
 
 
@@ -38,7 +45,10 @@ def index(request: HttpRequest) -> HttpResponse:
 def _list_page(request: HttpRequest, **forms_with_errors: object) -> HttpResponse:
     rows, freezes = Schedule.objects.select_related("experiment__target__environment"), permitted.freezes()
     listing = paging.listing(
-        rows.prefetch_related("notify"), request.GET, "experiment__name", "experiment__target__name"
+        with_has_tests(rows).prefetch_related("notify"),
+        request.GET,
+        "experiment__name",
+        "experiment__target__name",
     )
     schedules = list(listing.rows)
     for schedule in schedules:
@@ -128,7 +138,15 @@ def _following(schedule: Schedule, count: int, freezes: list[Freeze]) -> list[tu
 @require_safe
 def preview(request: HttpRequest) -> HttpResponse:
     context = _preview(request.GET)
-    return render(request, "schedules/_preview.html", {**context, "risks": _risks(context.get("experiment"))})
+    risks = _risks(context.get("experiment"))
+    if entry := _find_service(request.GET.get("application")):
+        with suppress(EngineError):  # the application's page says why
+            risks = running.find_risks(ListedTest.objects.listed().filter(test_list__entry=entry))
+    return render(request, "schedules/_preview.html", {**context, "risks": risks})
+
+
+def _find_service(key: object) -> Target | None:
+    return Target.objects.filter(pk=str(key)).first() if str(key).isdecimal() else None
 
 
 def _preview(data: Any) -> dict[str, object]:
@@ -148,7 +166,7 @@ def _preview(data: Any) -> dict[str, object]:
     pk = str(getattr(wanted, "pk", wanted))
     known = Experiment.objects.select_related("target__environment")
     chosen = known.filter(pk=pk).first() if pk.isdecimal() else None
-    if (key := str(data.get("service"))).isdecimal() and (service := Target.objects.filter(pk=key).first()):
+    if service := _find_service(data.get("service") or data.get("application")):
         chosen = Experiment(target=service)
     schedule = Schedule(experiment=chosen, cron=line, timezone=zone, window=window)
     times = _following(schedule, 5, permitted.freezes())
@@ -175,7 +193,15 @@ def add(request: HttpRequest) -> HttpResponse:
     wanted = request.GET.get("experiment", "")
     initial = {"experiment": wanted if wanted.isdecimal() else None, "timezone": settings.TIME_ZONE}
     initial["service"] = request.GET.get("service")
-    return _edit(request, None, {**initial, "cron": "0 3 * * *", "enabled": True})
+    if not (key := request.POST.get("application") or request.GET.get("application")):
+        return _edit(request, None, {**initial, "cron": "0 3 * * *", "enabled": True})
+    if not (entry := _find_service(key)):
+        raise Http404
+    if "do" not in request.GET and (existing := Schedule.objects.filter(test_list__entry=entry).first()):
+        unsaved = "Not saved. " if request.method == "POST" else ""
+        messages.info(request, f"{unsaved}These tests already have this schedule.")
+        return redirect("schedules:edit", existing.pk)
+    return _edit(request, None, {**initial, "application": entry.pk, "cron": WEEKLY, "enabled": True})
 
 
 @page
@@ -190,6 +216,8 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
             "experiment": None,
             "service": schedule.experiment.target_id,
         }
+    if schedule.test_list_id:
+        values |= {"experiment": None, "application": schedule.experiment.target_id}
     return _edit(request, schedule, values)
 
 
@@ -219,11 +247,20 @@ def _edit(request: HttpRequest, schedule: Schedule | None, initial: dict[str, ob
             when = f"{cron.words(saved.cron)}, {saved.timezone}"
             text = f"scheduled: {when}." if saved.enabled else "saved. The schedule is off."
             messages.success(request, f"{saved.experiment} {text}")
-            return redirect("schedules:list")
+            return redirect(saved.test_list or "schedules:list")
     context = {"form": form, "schedule": schedule, **_preview(form.data if form.is_bound else initial)}
     context["destination"] = destination
+    if entry := _find_service(initial.get("application")):
+        context |= {
+            "list_name": name_of_list(entry),
+            "list_url": reverse("applications:detail", args=[entry.pk]),
+        }
     if stored:
-        context |= {"responsible": stored.created_by, "stop_reason": stored.stop_reason}
+        context |= {
+            "responsible": stored.created_by,
+            "stop_reason": stored.stop_reason,
+            "problem": stored.problem,
+        }
     context["kills"] = _consent.choices(stored) if stored and stored.assesses else []
     context["zones"] = hours.common_zones()
     context["slots"] = history.newest_rows(schedule.slots.all(), 20) if schedule else []
@@ -250,6 +287,23 @@ def _add_destination(request: HttpRequest, form: ScheduleForm, destination: Addr
             data.appendlist("notify", str(route.pk))
             form, destination = ScheduleForm(data), AddressForm(prefix="new")
     return render(request, "schedules/_notify.html", {"form": form, "destination": destination})
+
+
+@require_POST
+def run_now(request: HttpRequest, pk: int) -> HttpResponse:
+    schedule = get_object_or_404(Schedule, pk=pk)
+    try:
+        if question := risk.ask(request, services.find_risks(schedule), reverse("schedules:list")):
+            return question
+        started = services.run_now(schedule, request.user)
+    except ApprovalNeeded as error:
+        return redirect(error.approval)
+    except EngineError as error:
+        messages.error(request, str(error))
+        return redirect("schedules:list")
+    return redirect(
+        schedule.test_list if schedule.test_list and started.state != Assessment.State.ASKED else started
+    )
 
 
 @require_POST

@@ -205,13 +205,19 @@ def _schedules(target: Target, experiments: Sequence[Use]) -> Iterator[Use]:
     rows = _rows("schedules.Schedule").filter(Q(experiment__target=target) | Q(experiment__in=by_experiment))
     for row in rows.select_related("experiment__target"):
         started = by_experiment.get(row.experiment_id)
-        role, keeps = (
-            ("starts the experiment", started.keeps_service) if started else ("starts an assessment", True)
-        )
+        whole = "runs the application's tests" if row.test_list_id else "starts an assessment"
+        role, keeps = ("starts the experiment", started.keeps_service) if started else (whole, True)
         url, team = reverse("schedules:edit", args=[row.pk]), row.experiment.target.team_id
         yield Use(
             row, "schedule", url, role, team, row.problem, keeps, "" if keeps else "It starts no more runs."
         )
+    names_target = Q(service=target) | Q(dependency=target) | Q(experiment__in=by_experiment)
+    tests = _rows("assessments.ListedTest").listed().filter(names_target).exclude(test_list__entry=target)
+    of_lists = _rows("schedules.Schedule").filter(test_list__in=tests.values("test_list"))
+    for row in of_lists.select_related("experiment__target"):
+        url, team = reverse("schedules:edit", args=[row.pk]), row.experiment.target.team_id
+        effect = "It goes on without these tests."
+        yield Use(row, "schedule", url, f"runs tests with {target.name}", team, after_deletion=effect)
 
 
 def _destinations(target: Target) -> Iterator[Use]:

@@ -24,7 +24,7 @@ from apps.reports.services import take_back
 from apps.runs import gate
 from apps.runs import services as runs
 from apps.runs.controls import approvals
-from apps.runs.models import ASSESSMENT, Approval, Run, service_keys
+from apps.runs.models import ASSESSMENT, LIST_RUN, Approval, Run, service_keys
 from apps.schedules import responsible
 from apps.schedules.models import Schedule
 from apps.searches import services as searches
@@ -133,7 +133,7 @@ class AssessmentDuty(Duty):
         name, field = successor.username, "resumed_by" if self.row.resumed_by else "created_by"
         Assessment.objects.filter(pk=self.row.pk).update(operator=name, **{field: name})
         record(Entry.Action.CHANGED, "assessment", str(self.row), {field: [self.row.by, name]})
-        _hand_over_active_runs(self.row.trigger_of_runs, successor)
+        _hand_over_active_runs(Q(attempt__assessment=self.row), successor)
 
     def end(self, by: str) -> None:
         assessments.stop(self.row, by, f"{self.row.by} was deactivated.")
@@ -160,7 +160,7 @@ class SearchDuty(Duty):
     def hand_over(self, successor: User) -> None:
         self.row.created_by = successor.username
         self.row.save(update_fields=["created_by"])
-        _hand_over_active_runs(self.row.trigger, successor)
+        _hand_over_active_runs(Q(trigger=self.row.trigger), successor)
 
     def end(self, by: str) -> None:
         searches.stop(self.row, by)
@@ -192,7 +192,9 @@ class RunDuty(Duty):
     @staticmethod
     def find_rows(user: User) -> list[Run]:
         queued = Run.objects.filter(requested_by=user.username, state=Run.State.QUEUED)
-        return list(queued.exclude(trigger__startswith=ASSESSMENT).exclude(trigger__startswith="search "))
+        for start in (ASSESSMENT, LIST_RUN, "search "):
+            queued = queued.exclude(trigger__startswith=start)
+        return list(queued)
 
     @property
     def name(self) -> str:
@@ -341,7 +343,7 @@ def _may_run(user: User, services: list[Target]) -> bool:
     return not gate.why_user_cannot_run(user.username, user, services)
 
 
-def _hand_over_active_runs(trigger: str, successor: User) -> None:
+def _hand_over_active_runs(own: Q, successor: User) -> None:
     """The gate would refuse a run that has not injected its first fault yet."""
-    active = Run.objects.filter(trigger=trigger, state__in=Run.ACTIVE)
+    active = Run.objects.filter(own, state__in=Run.ACTIVE)
     active.update(requested_by=successor.username, operator=successor.username)

@@ -9,6 +9,7 @@ from apps.accounts.visibility import everything
 from apps.assessments.lists import basis, results
 from apps.assessments.lists.models import SETTINGS, ListedTest, ListOfTests
 from apps.assessments.options import options_from
+from apps.assessments.steps import experiments
 from apps.audit.log import difference, record
 from apps.audit.models import Entry
 from apps.experiments.models import Experiment
@@ -107,6 +108,8 @@ def save_name(test_list: ListOfTests, name: str, by: By) -> bool:
         raise BadInput([Problem("name", f"Another application in {entry.environment} has this name.")])
     entry.application_name = name
     Target._base_manager.filter(pk=entry.pk).update(application_name=name)
+    if test_list.is_scheduled:
+        experiments.of_whole_list(entry, str(by))  # renames the schedule
     record(CHANGED, KIND, str(test_list), {"name": [before, name]}, by=str(by), edited=test_list)
     return True
 

@@ -1,6 +1,7 @@
 """*Run all*, and *Run* for some tests: an assessment whose plan is the list."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from apps.accounts.visibility import everything
@@ -9,7 +10,7 @@ from apps.assessments.lists import basis, editing, proposals
 from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.assessments.models import Assessment
 from apps.assessments.planning import Planned
-from apps.experiments import following
+from apps.experiments import following, outgoing, risk
 from apps.rights import By
 from apps.runs import gate
 from apps.runs.visibility.involved import Involved, of_services
@@ -81,6 +82,25 @@ def start(
         prepared=prepared,
         target_version=version,
     )
+
+
+def find_risks(tests: Iterable[ListedTest]) -> list[risk.Risk]:
+    """Returns what the Run button of each saved experiment would ask the user to confirm."""
+    runnable = [test for test in tests if test.experiment and not test.experiment.problem]
+    return [
+        found
+        for version in basis.current_versions(runnable).values()
+        for found in risk.risks_to_confirm(outgoing.bound(version.to_engine()), version.experiment.target)
+    ]
+
+
+def estimate_duration(tests: Sequence[ListedTest]) -> float:
+    """Returns the seconds that these tests usually take, without those that can't run."""
+    seconds: float = sum(test.duration for test in tests if not test.problem)
+    for version in basis.current_versions(tests).values():
+        with suppress(EngineError):
+            seconds += selection.experiment_step(version.to_engine()).duration
+    return seconds
 
 
 def _plan_experiments(

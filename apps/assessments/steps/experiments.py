@@ -9,8 +9,9 @@ import re
 from apps.assessments import veiled
 from apps.assessments.models import Assessment
 from apps.assessments.steps import renamed
-from apps.experiments.models import ASSESSED, WHOLE_PLAN, Experiment
+from apps.experiments.models import ASSESSED, WHOLE_LIST, WHOLE_PLAN, Experiment
 from apps.experiments.services import add_version, check, free_name
+from apps.targets.applications import applications
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from apps.targets.services import remembered
@@ -37,11 +38,28 @@ def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
 
 def of_whole_plan(entry: Target, by: str) -> Experiment:
     """It stands for the assessments of the service where an approval or a schedule needs an experiment."""
-    name = f"Assessment of {entry.name}"
+    return _stand_in(entry, WHOLE_PLAN, f"Assessment of {entry.name}", by)
+
+
+def of_whole_list(entry: Target, by: str) -> Experiment:
+    """Returns the experiment that stands for the application's list in approvals and schedules, under its present name."""
+    return _stand_in(entry, WHOLE_LIST, name_of_list(entry), by)
+
+
+def name_of_list(entry: Target) -> str:
+    """Returns “Tests of shop”, with the name by which the entry's team knows the application."""
+    with as_team_of(entry):
+        rows = list(Target.objects.values_list("pk", "name", "kind"))
+        found = applications({key: name for key, name, _ in rows}, {key: kind for key, _, kind in rows})
+    labels = {application.entry: application.label for application in found}
+    return f"Tests of {labels.get(entry.pk) or entry.application_name or entry.name}"
+
+
+def _stand_in(entry: Target, origin: str, name: str, by: str) -> Experiment:
     definition = Definition.from_dict(
         {"name": name, "target": entry.name, "steady_state": [{"probe": "tcp"}]}
     )
-    return _stored(entry, WHOLE_PLAN, name, definition, by)
+    return _stored(entry, origin, name, definition, by)
 
 
 def _stored(target: Target, origin: str, name: str, definition: Definition, by: str) -> Experiment:

@@ -220,7 +220,14 @@ class Overview:
     def upcoming(self) -> list[UpcomingRun]:
         starts = next_starts(Schedule.objects.all(), timezone.now(), MAX_UPCOMING)
         return [
-            UpcomingRun(at, schedule.experiment.name, reverse("schedules:list")) for at, schedule in starts
+            UpcomingRun(
+                at,
+                schedule.experiment.name,
+                schedule.experiment.get_absolute_url()
+                if schedule.test_list_id
+                else reverse("schedules:list"),
+            )
+            for at, schedule in starts
         ]
 
     @property

@@ -3,7 +3,7 @@
 from apps.runs.changes.pairs import decide, have_same_test
 from apps.runs.changes.reading import Change, Changes, between, main_change, of_run, undecided
 from apps.runs.changes.settings import changed_settings
-from apps.runs.changes.storing import compare, compare_pending, forget
+from apps.runs.changes.storing import compare, compare_pending, forget, of_recovery_times
 
 __all__ = [
     "Change",
@@ -16,6 +16,7 @@ __all__ = [
     "forget",
     "have_same_test",
     "main_change",
+    "of_recovery_times",
     "of_run",
     "undecided",
 ]

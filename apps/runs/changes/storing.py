@@ -125,6 +125,18 @@ def _comparisons(rows: Sequence[Row], documents: dict[int, Json]) -> Iterator[tu
         yield row.run, comparison
 
 
+def of_recovery_times(times: Sequence[float]) -> Shift | None:
+    """Returns the change that the last of these recovery times makes certain, for runs that have no figures.
+
+    Their errors are unknown, so they are judged as cautiously as failovers.
+    """
+    series = [Sample(i, value, is_failover=True) for i, value in enumerate(times[-WINDOW - 1 :])]
+    before = shift = None
+    for end in range(1, len(series) + 1):
+        before, shift = shift, advance(shift, series[:end], FIGURES["recovery"].floor)
+    return None if shift == before else shift
+
+
 def _described(figure: str, shift: Shift, series: Sequence[Sample], rows: dict[int, Row]) -> LastingChange:
     """Adds what else changed with a shift that the last run of the series has made certain."""
     earlier = [sample for sample in series if sample.run < shift.run]

@@ -32,7 +32,7 @@ def measured(run: Run, result: Result) -> dict[str, object]:
         "certainty": certainty(run, result, lost),
         "evidence": evidence(result),
         "shared": outcomes.is_shared(result),
-        "is_scheduled": run.trigger.startswith("schedule "),
+        "is_scheduled": run.is_scheduled,
     }
 
 

@@ -101,6 +101,7 @@ def test_a_run_that_could_not_start_is_a_failure(
     now = timezone.now()
     time = (schedule.since + timedelta(hours=1)).replace(minute=30 if cause == "missed" else 0, second=1)
     if cause == "busy":
+        Schedule.objects.update(busy="skip")
         factories.run(schedule.experiment, state="running")
     elif cause == "approval":
         Environment.objects.update(confirmation=Environment.Confirmation.APPROVAL)

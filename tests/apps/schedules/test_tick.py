@@ -8,7 +8,7 @@ from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
 from apps.monitors.services import set_maintenance
 from apps.runs.models import Run
-from apps.runs.services import halt, resume
+from apps.runs.services import claim, halt, resume
 from apps.schedules import services
 from apps.schedules.models import Schedule, Slot
 from engine.errors import BadInput
@@ -136,7 +136,7 @@ def test_a_halted_board_refuses_in_words(dies: Experiment) -> None:
 
 
 def test_a_busy_service_refuses_in_words(dies: Experiment) -> None:
-    hourly = schedule(dies)
+    hourly = schedule(dies, busy="skip")
     run = Run.objects.create(version=dies.current, target=dies.target, target_document={}, state="running")
     services.tick(NOON)
     assert f"run {run.pk}" in hourly.slots.get().reason
@@ -254,7 +254,7 @@ def test_no_run_starts_while_the_service_is_down_for_maintenance(dies: Experimen
 
 @pytest.mark.parametrize(
     ("busy", "second", "third"),
-    [("skip", "refused", "refused"), ("queue", "started", "refused"), ("replace", "started", "started")],
+    [("skip", "refused", "refused"), ("queue", "refused", "refused"), ("replace", "started", "started")],
 )
 def test_while_another_run_is_active_a_schedule_does_what_it_says(
     dies: Experiment, busy: str, second: str, third: str
@@ -263,5 +263,14 @@ def test_while_another_run_is_active_a_schedule_does_what_it_says(
     for i in range(3):
         services.tick(NOON + i * HOUR)
     assert states(hourly) == ["started", second, third]
-    waiting = Run.objects.exclude(state="done").count()
-    assert waiting == {"skip": 1, "queue": 2, "replace": 1}[busy]
+    assert Run.objects.exclude(state="done").count() == 1
+
+
+def test_schedules_at_the_same_time_all_wait_for_their_turn(dies: Experiment) -> None:
+    first, *others = [schedule(dies) for _ in range(3)]
+    services.tick(NOON)
+    assert claim(first.slots.get().run_id)
+    services.tick(NOON + HOUR)
+    assert states(first) == ["started", "started"]
+    assert [states(other) for other in others] == [["started", "refused"]] * 2
+    assert others[0].slots.first().reason == "An earlier run of this schedule is still queued."

@@ -31,7 +31,7 @@ NO_PAGES = {
     # only with a second factor
     "mfa_authenticate", "mfa_reauthenticate", "mfa_deactivate_totp", "mfa_view_recovery_codes", "mfa_login_webauthn",
     "mfa_remove_webauthn", "mfa_reauthenticate_webauthn",
-    "schedules:add_freeze", "schedules:delete_freeze", "schedules:add_calendar", "schedules:delete_calendar",
+    "schedules:run", "schedules:add_freeze", "schedules:delete_freeze", "schedules:add_calendar", "schedules:delete_calendar",
     "notifications:test", "notifications:delete",
     "status:replace_link", "status:delete", "searches:begin", "searches:stop",
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
