@@ -9,6 +9,7 @@ from functools import cached_property
 from django.urls import reverse
 
 from apps.accounts.visibility import once
+from apps.assessments.lists import states
 from apps.dashboard.attention import failing_under_test
 from apps.dashboard.overview import health
 from apps.dashboard.overview.services import Service
@@ -50,10 +51,22 @@ class ServiceRow:
 
 @dataclass(frozen=True)
 class ApplicationRow(ServiceRow):
-    """`id` and `name` are its entry service's. `scores` are those of its weakest service after its last runs."""
+    """`id` and `name` are its entry service's. `scores` are those of its weakest service after its last runs.
+
+    `tests` counts the tests on its list: `passed`, `failed`, `outdated` and `never_run`.
+    """
 
     scores: list[int]
     services: list[ServiceRow]
+    tests: dict[str, int]
+
+    @property
+    def url(self) -> str:
+        return reverse("applications:detail", args=[self.id])
+
+    @property
+    def tally(self) -> states.Tally:
+        return states.Tally(**self.tests)
 
     @cached_property
     def notable(self) -> list[ServiceRow]:
@@ -120,6 +133,7 @@ class Table:
         }
         weakest = [min(self._members(one), key=self._score) for one in shown]
         earlier = snapshots.earlier_scores({service.pk for service in weakest})
+        tests = states.of_applications(one.entry for one in shown)
         rows = []
         for one, service in zip(shown, weakest, strict=True):
             ordered = sorted(
@@ -128,7 +142,7 @@ class Table:
             score = own[service.pk].score
             scores = [] if score is None else [*earlier.get(service.pk, ()), score]
             members = [replace(own[s.pk], label=one.labels[s.pk]) for s in ordered]
-            rows.append(_summed(own[one.entry], one.label, members, scores))
+            rows.append(_summed(own[one.entry], one.label, members, scores, states.tally(tests[one.entry])))
         return rows
 
     def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:
@@ -148,7 +162,9 @@ class Table:
         )
 
 
-def _summed(entry: ServiceRow, label: str, services: list[ServiceRow], scores: list[int]) -> ApplicationRow:
+def _summed(
+    entry: ServiceRow, label: str, services: list[ServiceRow], scores: list[int], tally: states.Tally
+) -> ApplicationRow:
     down = sum(service.is_down for service in services)
     status_of_all = f"{down} unhealthy" if down else ""
     return ApplicationRow(
@@ -164,4 +180,5 @@ def _summed(entry: ServiceRow, label: str, services: list[ServiceRow], scores: l
         score=scores[-1] if scores else None,
         scores=scores,
         services=services,
+        tests=tally._asdict(),
     )

@@ -207,7 +207,7 @@ class Overview:
     @property
     def nothing_to_fix(self) -> str:
         if not self._tested:
-            return "Nothing was tested yet. Assess an application to find its defects."
+            return "Nothing was tested yet. Run the tests of an application to find its defects."
         return f"No open defects. Tested so far: {self._tested:,} of {count(len(self.services), 'service')}."
 
     @cached_property

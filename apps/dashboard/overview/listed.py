@@ -3,6 +3,7 @@
 from dataclasses import is_dataclass
 from typing import Any
 
+from apps.assessments.lists.states import Tally
 from apps.dashboard.overview.applications import ApplicationRow, ServiceRow
 from apps.dashboard.overview.changes import ChangeRow
 from apps.dashboard.overview.content import Excerpt, IncidentRow, Overview, UpcomingRun
@@ -25,7 +26,8 @@ TABLE: Table = {
     Tile: Fields("key name value tone note"),
     ChangeRow: Fields("kind subject text at version url label is_good is_of_experiment"),
     ServiceRow: Fields(OF_A_SERVICE),
-    ApplicationRow: Fields(f"{OF_A_SERVICE} scores services notable others"),
+    ApplicationRow: Fields(f"{OF_A_SERVICE} scores services notable others tests tally"),
+    Tally: Fields("passed failed outdated never_run total pill others"),
     ObjectiveRow: Fields("application objective limit worst is_met at url"),
     DefectRow: Fields("severity title where text fix url", signed_in="location"),
     UpcomingRun: Fields("at name url"),
