@@ -9,6 +9,7 @@ from typing import TypeVar
 
 import redis
 from django.conf import settings
+from django.urls import reverse
 
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment
@@ -122,13 +123,13 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
 
 
 def _assess(documents: list[TargetDocument], url: str, say: Say) -> Assessment:
-    """Starts a few steps of the shop's assessment. Its experiment is left for the user to run."""
+    """Starts a few of the shop's tests, which become its list. Its experiment is left for the user to run."""
     services.turn_on(_sentinels.on_map(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
     assessment = assessments.begin(shop, Options(only=STEPS, fail_on=DEFECTS), by=BY, trigger="demo")
-    say(f"{SHOP}: assessing three of its dependencies  {url}{assessment.get_absolute_url()}")
-    _report(SHOP, progress.Stage.TESTING, "Assessment of three dependencies", assessment.get_absolute_url())
+    say(f"{SHOP}: assessing three of its dependencies  {url}{_page_of(assessment)}")
+    _report(SHOP, progress.Stage.TESTING, "Tests of three dependencies", _page_of(assessment))
     return assessment
 
 
@@ -141,8 +142,13 @@ def _assess_cluster(url: str, say: Say) -> bool:
     return _wait_for_findings(assessment, VALKEY, url, say)
 
 
+def _page_of(assessment: Assessment) -> str:
+    """Returns the path of the page of the assessed application."""
+    return reverse("applications:detail", args=[assessment.target_id])
+
+
 def _wait_for_findings(assessment: Assessment, system: str, url: str, say: Say) -> bool:
-    page, deadline = f"{url}{assessment.get_absolute_url()}", time.monotonic() + ASSESSMENT_TIMEOUT
+    page, deadline = f"{url}{_page_of(assessment)}", time.monotonic() + ASSESSMENT_TIMEOUT
     while assessment.state == Assessment.State.RUNNING and time.monotonic() < deadline:
         time.sleep(0.5)  # other processes run the assessment
         assessment.refresh_from_db()
@@ -153,5 +159,5 @@ def _wait_for_findings(assessment: Assessment, system: str, url: str, say: Say) 
         say(f"  {finding.title}: {finding.text}")
         if finding.location:
             say(f"    Location: {finding.location}")
-    _report(system, progress.Stage.DONE, "Open assessment", assessment.get_absolute_url())
+    _report(system, progress.Stage.DONE, "Open tests", _page_of(assessment))
     return is_done

@@ -8,6 +8,7 @@ from django.conf import settings
 from django.utils import timezone
 
 from apps.accounts.models import Team
+from apps.assessments.lists import editing, proposals
 from apps.audit.models import Entry
 from apps.dashboard.demo import progress, services
 from apps.experiments.models import Experiment
@@ -110,6 +111,9 @@ def test_the_button_removes_the_demos_data_and_nothing_else(demo, admin_client):
     Experiment.objects.filter(pk=moved.pk).update(target=demo)
     for experiment in (added, *kept):
         Schedule.objects.create(experiment=experiment, cron="0 3 * * *")
+    test_list = proposals.list_of(demo)
+    editing.add_experiment(test_list, added, "ada")
+    Schedule.objects.create(experiment=added, test_list=test_list, cron="0 3 * * *")
     assert REMOVE in admin_client.get("/").text
     asked = admin_client.get(REMOVE).context
     assert (list(asked["added"]), asked["kept"]) == ([added, moved], kept)
