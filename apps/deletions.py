@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from datetime import timedelta
-from itertools import chain
+from itertools import chain, product
 
 from django.contrib import messages
 from django.core import serializers
@@ -11,12 +11,14 @@ from django.db.models.deletion import Collector, ProtectedError
 from django.http import HttpRequest
 from django.utils import timezone
 
+from apps.rights import By
 from engine.errors import Refused
 
 SECONDS = 30
 MINUTES_TO_RENAME = 5  # after a restore that a name in use has prevented
 KEY = "deleted"
 UNDO = "undo"  # tag of the message that offers it
+ON_UNDO: list[Callable[[models.Model, By], None]] = []  # apps add what follows for each row that comes back
 
 
 def delete(request: HttpRequest, row: models.Model, act: Callable[[], str] | None = None) -> None:
@@ -38,8 +40,11 @@ def restore(request: HttpRequest) -> str:
         raise Refused(f"Not restored: more than {SECONDS} s have passed.")
     try:
         with transaction.atomic():
-            for row in serializers.deserialize("json", deleted["rows"]):
+            rows = list(serializers.deserialize("json", deleted["rows"]))
+            for row in rows:
                 row.save(save_m2m=False)  # the rows that link it to others are in the list themselves
+            for row, follow in product(rows, ON_UNDO):
+                follow(row.object, request.user)
     except IntegrityError:
         until = timezone.now() + timedelta(minutes=MINUTES_TO_RENAME)
         request.session[KEY] = deleted | {"until": until.isoformat()}

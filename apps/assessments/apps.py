@@ -9,6 +9,8 @@ class AssessmentsConfig(AppConfig):
     def ready(self) -> None:
         from apps.assessments import course, finding_list, keeping, services
         from apps.assessments.lists import joining, results
+        from apps.deletions import ON_UNDO
+        from apps.experiments.as_tests import ADD_TO_LIST
         from apps.experiments.services import ON_SAVE
         from apps.reports.trials import CORRECTIONS
         from apps.runs.controls.approvals import ON_ASSESSMENT
@@ -22,6 +24,8 @@ class AssessmentsConfig(AppConfig):
         ON_VERDICT.append(finding_list.store)
         ON_VERDICT.append(results.store_run)
         ON_SAVE.append(joining.follow_save)
+        ON_UNDO.append(joining.follow_undo)
+        ADD_TO_LIST.append(joining.add_to_list)
         ON_CORRECTION.append(course.follow_correction)
         CORRECTIONS.append(finding_list.corrected)
         NEEDED.append(keeping.needed_runs)

@@ -1,4 +1,4 @@
-"""The pages that lead from an address to a first experiment or assessment."""
+"""The pages that lead from an address to the page of its application."""
 
 from typing import Any, cast
 
@@ -12,7 +12,7 @@ from django.views.decorators.http import require_http_methods
 
 from apps.dashboard import _setups, setup_stores
 from apps.dashboard.models import Setup
-from apps.experiments.start import first_experiment, outermost_failovers
+from apps.experiments.start import outermost_failovers
 from apps.journeys.services import definition_of
 from apps.targets import team_choice
 from apps.targets.applications import applications, with_workers
@@ -86,7 +86,8 @@ def add(request: HttpRequest) -> HttpResponse:
         try:
             if not source and setup_stores.is_store(url):
                 target = _add_cluster(request, url, team)
-                page = "assessments:plan"
+                needs_access = any(not node.control for node in remote_nodes(target.to_engine()))
+                page = "assessments:plan" if needs_access else "applications:detail"
             else:
                 target = _setups.begin(url, source, cast("User", request.user), team).target
                 page = "setup"
@@ -101,11 +102,7 @@ def add(request: HttpRequest) -> HttpResponse:
 
 def _add_cluster(request: HttpRequest, url: str, team: Json) -> Target:
     cluster, notes = setup_stores.add_cluster(url, cast("User", request.user), team)
-    found = f"Found {cluster.name} with {count(cluster.nodes.count(), 'node')}."
-    needs_access = any(not node.control for node in remote_nodes(cluster.to_engine()))
-    messages.success(
-        request, found if needs_access else f"{found} Review the plan, and select Start assessment."
-    )
+    messages.success(request, f"Found {cluster.name} with {count(cluster.nodes.count(), 'node')}.")
     for note in notes:
         messages.warning(request, note)
     return cluster
@@ -166,5 +163,4 @@ def _result(setup: Setup) -> dict[str, object]:
         "checks_data": checks_data,
         "writes": writes,
         "locked": [(row, setup_stores.example_url(row.kind, row.nodes.all()[0].address)) for row in locked],
-        "first": first_experiment(services, checks_data=checks_data),
     }

@@ -1,4 +1,4 @@
-"""The search of the whole board: services, journeys, experiments, runs, faults, pages and the manual."""
+"""The search of the whole board: applications, services, journeys, experiments, runs, faults, pages and the manual."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -15,21 +15,24 @@ from apps.experiments.models import Experiment
 from apps.journeys.models import Journey
 from apps.runs.models import LISTED, Run
 from apps.runs.pages.filters import in_headline
+from apps.targets.applications import visible_applications
 from apps.targets.models import Target
+from engine.formats.text import count
 from engine.inspection import catalogue
 
 MAX_HITS = 6  # of each kind
 PAGES = {  # title: the name of its address
     "Overview": "home",
+    "Applications": "applications:list",
     "Services": "targets:list",
     "Service map": "map",
     "Incidents": "monitors:incidents",
     "Status pages": "status:list",
     "Notifications": "notifications:list",
     "Add service": "targets:add",
-    "New assessment from an address": "add_address",
+    "Add application": "add_address",
     "Experiments": "experiments:list",
-    "New experiment": "experiments:start",
+    "Add test": "experiments:start",
     "Import experiment": "experiments:import",
     "Templates": "experiments:templates",
     "Assessments": "assessments:list",
@@ -67,6 +70,9 @@ FOR_OWNERS = {
 _FOR_ADMINISTRATORS = {"people", "teams", "audit:list"}
 _PROVIDERS = "Slack Microsoft Teams Discord e-mail email SMTP PagerDuty Opsgenie webhooks"
 _KEYWORDS = {  # other words by which people look for a page
+    "applications:list": "tests",
+    "add_address": "new assessment from an address cluster",
+    "experiments:start": "new experiment",
     "notifications:list": f"settings notify alerts routes destinations integrations quiet hours {_PROVIDERS}",
     "notifications:add": f"new notification route {_PROVIDERS}",
     "schedules:list": "cron nightly freeze periods calendars time zone notify",
@@ -98,7 +104,7 @@ def search(asked: str, edits: bool, administers: bool = False) -> list[Hit]:
     q = paging.search_text(asked)
     if not q:
         return list(_pages("", edits, administers))
-    own = [*_services(q), *_journeys(q), *_experiments(q), *_runs(q)]
+    own = [*_services(q), *_applications(q), *_journeys(q), *_experiments(q), *_runs(q)]
     return [*own, *_faults(q), *_pages(q, edits, administers), *_manual(q)]
 
 
@@ -112,6 +118,12 @@ def _services(q: str) -> Iterator[Hit]:
         rows = rows.filter(pk__in=matches.values("pk"))
     for target in rows[:MAX_HITS]:
         yield Hit("Service", target.name, reverse("targets:detail", args=[target.pk]), target.kind)
+
+
+def _applications(q: str) -> Iterator[Hit]:
+    for one in [one for one in visible_applications() if one.matches(q)][:MAX_HITS]:
+        address = reverse("applications:detail", args=[one.entry])
+        yield Hit("Application", one.label, address, count(len(one.labels), "service"))
 
 
 def _journeys(q: str) -> Iterator[Hit]:

@@ -147,7 +147,7 @@ def _named(name: str, target: Target, *, rehearse: bool) -> ExperimentDocument:
         raise Refused(f"{template.title} doesn't fit {target.name}.", str(error)) from None
 
 
-def experiment_from(name: str, target: Target, by: By) -> Experiment:
+def experiment_from(name: str, target: Target, by: By, application: Target | None = None) -> Experiment:
     """The experiment that was made from the template for `target` before, or a new one.
 
     An earlier one is passed over if it lacks an expectation of the template: it would not check the promises.
@@ -161,7 +161,7 @@ def experiment_from(name: str, target: Target, by: By) -> Experiment:
             return made
     if why := why_incomplete(name, target):
         raise BadInput([Problem("directory", why)])
-    experiment = services.save_experiment(document_from(name, target), by=by)
+    experiment = services.save_experiment(document_from(name, target), by=by, application=application)
     remember(experiment, name)
     return experiment
 

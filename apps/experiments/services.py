@@ -40,7 +40,8 @@ from engine.target.connection import DESTINATIONS
 # Other apps add what follows when a user changes more than the comments of an experiment.
 ON_CHANGE: list[Callable[[Experiment, User], None]] = []
 # They add here what follows each save. The flag says whether the save changes what the experiment does.
-ON_SAVE: list[Callable[[Experiment, By, bool], None]] = []
+# The service is the entry of the application that the user saved it for.
+ON_SAVE: list[Callable[[Experiment, By, bool, Target | None], None]] = []
 IN_TURN = "Each fault starts as soon as the service has recovered from the one before, so its time only sets the order."
 _SEALED = re.compile(rf"{credentials.SEALED}[\w=-]{{22,}}")
 
@@ -212,11 +213,13 @@ def save_experiment(
     instance: Experiment | None = None,
     source: str = "",
     version: int | None = None,
+    application: Target | None = None,
 ) -> Experiment:
     """Stores a new version if anything changed. Raises BadInput or StaleSave, and then stores nothing.
 
     `source` is the YAML that the document was made from; by default, that of the newest version.
     `version` is the number of the version that the user has edited.
+    `application` is the entry service whose list a new experiment joins, in place of the one that fits best.
     """
     source = source or (export_experiment(instance) if instance else "")
     try:
@@ -231,7 +234,11 @@ def save_experiment(
                 instance = Experiment.objects.select_for_update().get(pk=instance.pk)
                 if (newer := newer_versions.find(instance, version)) and newer.version.text != text:
                     raise newer_versions.StaleSave(newer)
-            return _store(definition, target, text, by, instance or Experiment(created_by=str(by)))
+            experiment = instance or Experiment(created_by=str(by))
+            has_changed = _store(definition, target, text, by, experiment)
+            for follow in ON_SAVE:
+                follow(experiment, by, has_changed, application)
+            return experiment
     except IntegrityError:
         raise BadInput([Problem("name", _why_name_is_taken(definition.name))]) from None
 
@@ -244,8 +251,8 @@ def _why_name_is_taken(name: str) -> str:
     return f"Experiment {name!r} already exists. Choose another name."
 
 
-def _store(definition: Definition, target: Target, text: str, by: By, experiment: Experiment) -> Experiment:
-    """Raises IntegrityError if another experiment has the name."""
+def _store(definition: Definition, target: Target, text: str, by: By, experiment: Experiment) -> bool:
+    """Returns whether the experiment was edited or restored. Raises IntegrityError if another one has the name."""
     was_archived = experiment.archived
     experiment.name, experiment.target, experiment.archived = definition.name, target, False
     experiment.problem, experiment.checked_at = "", None
@@ -256,9 +263,7 @@ def _store(definition: Definition, target: Target, text: str, by: By, experiment
     is_edited = bool(before and after and before.document_without_names != after.document_without_names)
     for follow in ON_CHANGE if is_edited and isinstance(by, User) else ():
         follow(experiment, by)
-    for follow_save in ON_SAVE:
-        follow_save(experiment, by, is_edited or was_archived)
-    return experiment
+    return is_edited or was_archived
 
 
 def add_version(experiment: Experiment, document: ExperimentDocument, text: str, by: str) -> None:

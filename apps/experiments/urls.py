@@ -1,6 +1,6 @@
 from django.urls import path
 
-from apps.experiments import start, views
+from apps.experiments import as_tests, start, views
 
 app_name = "experiments"
 urlpatterns = [
@@ -19,6 +19,7 @@ urlpatterns = [
     path("preview/", views.preview, name="preview"),
     path("<int:pk>/", views.detail, name="detail"),
     path("<int:pk>/edit/", views.edit, name="edit"),
+    path("<int:pk>/list/", as_tests.add_to_list, name="add_to_list"),
     path("<int:pk>/template/", views.save_template, name="save_template"),
     path("<int:pk>/delete/", views.delete, name="delete"),
     path("<int:pk>/chaostoolkit.json", views.chaos_toolkit, name="chaos_toolkit"),

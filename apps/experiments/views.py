@@ -10,12 +10,13 @@ from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_http_methods, require_POST, require_safe
 
 from apps import deletions, paging
-from apps.experiments import newer_versions, offers, outgoing, services
+from apps.experiments import as_tests, newer_versions, offers, outgoing, services
 from apps.experiments.editor_page import kept_drafts
 from apps.experiments.editor_page.editor import Editor, drawing_of
 from apps.experiments.foreign import ImportForm, to_chaos_toolkit
 from apps.experiments.library import Library
 from apps.experiments.models import LISTED, Experiment, ExperimentVersion, SavedTemplate, with_last_runs
+from apps.targets.applications import members_of
 from apps.targets.models import Target
 from apps.targets.services import named, remembered
 from engine.errors import BadInput, EngineError, Problem, Refused
@@ -195,7 +196,8 @@ def _edit(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
 
 def _save(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
     editor = Editor.posted(request.POST, instance)
-    if not (saved := editor.save(request.user)):
+    application = as_tests.asked_application(request)
+    if not (saved := editor.save(request.user, application)):
         kept_drafts.keep(request)
         return _editor_page(request, editor, request.get_full_path(), status=409 if editor.newer else 400)
     kept_drafts.drop(request)
@@ -203,6 +205,8 @@ def _save(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
         offers.remember(saved, request.GET["template"])
     if "start" in request.POST:
         return redirect("runs:start", saved.pk, preserve_request=True)
+    if application:
+        return as_tests.redirect_to_list(saved, application)
     messages.success(request, f"{saved.name} saved as version {saved.current.number}.")
     return redirect("experiments:detail", saved.pk)
 
@@ -210,6 +214,8 @@ def _save(request: HttpRequest, instance: Experiment | None) -> HttpResponse:
 def _unsaved(request: HttpRequest, editor: Editor, **context: object) -> HttpResponse:
     """An editor that another page has filled. Its draft gets an address of its own."""
     address = f"{reverse('experiments:add')}?new={secrets.token_hex(4)}"
+    if application := as_tests.asked_application(request):
+        address += f"&application={application.pk}"
     kept = kept_drafts.find(request, None, address)
     return _editor_page(request, editor, address, kept=kept, is_unsaved=True, **context)
 
@@ -221,6 +227,7 @@ def _editor_page(
         "editor": editor.drawn(),
         "experiment": editor.instance,
         "any_target": editor.instance or "imported" in context or Target.objects.exists(),
+        "application": as_tests.asked_application(request),
         "address": address,
         "query": address.partition("?")[2],
         **editor.preview(),
@@ -285,7 +292,8 @@ def draw(request: HttpRequest) -> HttpResponse:
         editor.draft.cut_links(cut.to_engine())
     elif do.startswith("remove-"):
         editor.draft.remove_step(do.removeprefix("remove-"))
-    response = render(request, "experiments/editor/_editor.html", {"editor": editor.drawn()})
+    context = {"editor": editor.drawn(), "application": as_tests.asked_application(request)}
+    response = render(request, "experiments/editor/_editor.html", context)
     response["HX-Trigger"] = "drawn"
     return response
 
@@ -304,17 +312,36 @@ def ways(request: HttpRequest, pk: int) -> HttpResponse:
     return render(request, "experiments/_ways.html", outgoing.ways(get_object_or_404(Target, pk=pk)))
 
 
-@require_safe
+@page
 def templates(request: HttpRequest) -> HttpResponse:
-    """All templates, for the service that the query names, or the first."""
-    target = _wanted_target(request) or Target.objects.first()
-    context = {"target": target, "targets": Target.objects.all()}
+    """All templates, for the service that the query names, or the first. A POST saves one as a test."""
+    application = as_tests.asked_application(request)
+    target = _wanted_target(request) or application or Target.objects.first()
+    if application and target and "template" in request.POST:
+        return _save_as_test(request, request.POST["template"], target, application)
+    targets = (
+        Target.objects.filter(pk__in=members_of(application.pk)) if application else Target.objects.all()
+    )
+    context = {"target": target, "targets": targets, "application": application}
     if target:
         context["experiments"] = target.experiments.listed()
     if target and (place := request.GET.get("rehearse")):  # a page asks for this once it is shown
         context |= {"rehearse": True, "short": place == "short"}
         return render(request, "experiments/_templates.html", context)
     return render(request, "experiments/templates.html", context)
+
+
+def _save_as_test(request: HttpRequest, name: str, target: Target, application: Target) -> HttpResponse:
+    """If the template lacks a value, the editor opens to ask for it."""
+    try:
+        experiment = offers.experiment_from(name, target, request.user, application)
+    except BadInput:
+        query = {"target": target.pk, "template": name, "application": application.pk}
+        return redirect(reverse("experiments:add", query=query))
+    except EngineError as error:
+        messages.error(request, str(error))
+        return redirect(request.get_full_path())
+    return as_tests.redirect_to_list(experiment, application)
 
 
 @require_POST

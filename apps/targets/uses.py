@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import groupby
 from typing import Any, NamedTuple
 
 from django.apps import apps
@@ -11,11 +12,14 @@ from django.urls import reverse
 
 from apps.accounts.visibility import all_that_is_seen, everything
 from apps.targets.dependencies import dependencies
+from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.errors import EngineError, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import destinations
 from engine.formats.text import count, join
+
+MAX_TITLES = 10  # tests that are named for one application
 
 
 class Use(NamedTuple):
@@ -95,7 +99,8 @@ def _left_behind(use: Use, target: Target) -> str:
         user = User.objects.filter(username=use.row.created_by).first()
         lacks_role = use.row.enabled and user and not user.has_perm("accounts.run", target)
         return f"{use.row.created_by} lacks the role Operator in the new team." if lacks_role else ""
-    return "" if use.team == target.team_id else f"Its team no longer sees {target.name}."
+    is_kept = use.team == target.team_id or use.noun == "application"  # which may test another team's service
+    return "" if is_kept else f"Its team no longer sees {target.name}."
 
 
 def _as_seen(found: Sequence[Use]) -> Uses:
@@ -147,6 +152,7 @@ def _find(target: Target) -> list[Use]:
             )
             for row in journeys
         ),
+        *_lists_of_tests(target),
         *_destinations(target),
         *_status_pages(target),
         *_heartbeats(target),
@@ -218,6 +224,19 @@ def _schedules(target: Target, experiments: Sequence[Use]) -> Iterator[Use]:
         url, team = reverse("schedules:edit", args=[row.pk]), row.experiment.target.team_id
         effect = "It goes on without these tests."
         yield Use(row, "schedule", url, f"runs tests with {target.name}", team, after_deletion=effect)
+
+
+def _lists_of_tests(target: Target) -> Iterator[Use]:
+    """Yields the service's own list, and each other list that has one of chaosboard's tests about the service."""
+    needing = Q(test_list__entry=target) | Q(service=target) | Q(dependency=target)
+    tests = _rows("assessments.ListedTest").listed().filter(needing).select_related("test_list__entry")
+    for row, own in groupby(tests.order_by("test_list", "pk"), lambda test: test.test_list):
+        with as_team_of(row.entry):
+            titles = [f"“{test.title}”" for test in own]
+        more = [f"{len(titles) - MAX_TITLES} more"] if len(titles) > MAX_TITLES else []
+        role = f"has the test{'s' if titles[1:] else ''} {join([*titles[:MAX_TITLES], *more])}"
+        effect = "Its list is deleted." if row.entry == target else "Its list loses these."
+        yield Use(row, "application", row.get_absolute_url(), role, row.entry.team_id, after_deletion=effect)
 
 
 def _destinations(target: Target) -> Iterator[Use]:

@@ -26,15 +26,15 @@ COST = "Cost: each write waits"
 
 
 def add_service(board: Board, store: Store, folder: Path) -> int:
-    """Enters the URL on the first page, which leads to the plan. Saves that page, and returns the service's id."""
+    """Enters the URL on the first page, which leads to its tests. Saves that page, and returns the service's id."""
     with store.cluster.locked():  # the session's messages belong to one page
         board.cookies.clear()
         board.sign_in()
         page = board.submit("/services/address/add/", url=store.url)
     text = " ".join(html.unescape(re.sub(r"(?s)<(script|svg).*?</\1>|<.*?>", " ", page.text)).split())
     (saved := folder / "plan.txt").write_text(text)
-    found = re.search(r"/services/(\d+)/assess/", page.url.path)
-    assert found, f"The URL did not lead to a plan. The page is in {saved}."
+    found = re.search(r"/(?:applications|services)/(\d+)/", page.url.path)
+    assert found, f"The URL did not lead to a cluster. The page is in {saved}."
     name = board.api(f"services/{found[1]}")["name"]
     for earlier in board.api(f"assessments?service={name}")["assessments"]:  # of an interrupted benchmark
         stop(board, earlier["id"])

@@ -33,7 +33,7 @@ def set_up(board: Board, address: str = ADDRESS) -> int:
     page = board.submit("/services/address/add/", url=address)
     found = re.search(r"/services/(\d+)/setup/", str(page.url))
     assert found, page.text
-    until(lambda: "Review assessment" in board.get(page.url).text)
+    until(lambda: "Choose tests" in board.get(page.url).text)
     return int(found[1])
 
 

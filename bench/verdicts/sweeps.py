@@ -1,7 +1,7 @@
 """The long tests over the registries, of which CI runs a few cases each: `python -m bench.sweeps`, as root.
 
 Each template runs on its weak and its sound twin, each client against a server that refuses its writes, and each
-fault with an empty injection. The labs that start slowly have their links cut. Each job of New experiment runs in a browser,
+fault with an empty injection. The labs that start slowly have their links cut. Each job of Add test runs in a browser,
 and so does a schedule whose service gets worse.
 """
 

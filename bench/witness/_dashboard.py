@@ -20,7 +20,7 @@ FIRST_SCREEN = {"width": 1440, "height": 900}
 
 
 class Choice(NamedTuple):
-    """A job of New experiment, and the key and title of a service or call on its map."""
+    """A job of Add test, and the key and title of a service or call on its map."""
 
     action: str
     key: str

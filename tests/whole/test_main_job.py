@@ -69,7 +69,7 @@ def test_the_main_job(board: Board, server: Server, page: Page, tmp_path: Path) 
     expect(page.get_by_label("Pid file").locator("visible=true")).to_have_value(str(pid_file))
     page.get_by_role("button", name="Save").click()
 
-    page.get_by_role("link", name="New experiment").click()
+    page.get_by_role("link", name="Add test").click()
     expect(page.locator("#start")).to_have_attribute(
         "aria-busy", "false"
     )  # its summary has chosen the users' request

@@ -8,13 +8,14 @@ from functools import partial
 from itertools import takewhile
 
 from django.db import DatabaseError, transaction
-from django.db.models import Case, Q, When
+from django.db.models import Case, Model, Q, When
 
 from apps.accounts.visibility import everything
 from apps.assessments import course
 from apps.assessments.lists import basis, editing, proposals, results
 from apps.assessments.lists.models import ListedTest
 from apps.assessments.models import Assessment
+from apps.experiments import outgoing, risk
 from apps.experiments.models import Experiment
 from apps.rights import By
 from apps.runs.results import MAX_DELAY
@@ -33,7 +34,7 @@ BATCH = 200  # experiments or assessments that one call looks at
 log = logging.getLogger(__name__)
 
 
-def follow_save(experiment: Experiment, by: By, has_changed: bool) -> None:
+def follow_save(experiment: Experiment, by: By, has_changed: bool, application: Target | None) -> None:
     """Moves a saved experiment to the list of its application. One that a user took off that list stays off."""
     with everything():
         tests = list(experiment.tests.select_related("test_list__entry"))
@@ -45,21 +46,42 @@ def follow_save(experiment: Experiment, by: By, has_changed: bool) -> None:
             elif has_changed and test.state == ListedTest.State.LISTED:
                 editing.announce_change(test.test_list, by)
         if len(moved) == len(tests):
-            _join(experiment, by)
+            _join(experiment, by, application)
 
 
-def _join(experiment: Experiment, by: By | None) -> None:
-    """Without a user `by`, a list with a schedule only gets a proposal. So does each list if several fit."""
-    entries = _entries_of(experiment)
+def follow_undo(row: Model, by: By) -> None:
+    """An experiment that comes back is on its lists again, so their schedules run it."""
+    if isinstance(row, Experiment):
+        follow_save(row, by, True, None)
+
+
+def add_to_list(application: Target, experiment: Experiment, by: By) -> None:
+    editing.add_experiment(proposals.list_of(application), experiment, by)
+
+
+def _join(experiment: Experiment, by: By | None, application: Target | None = None) -> None:
+    """If several lists fit, each only gets a proposal.
+
+    So does a list with a schedule, without a user `by`, or if the user has yet to confirm a risk to data.
+    """
+    is_chosen = application and not editing.why_foreign(
+        proposals.list_of(application), experiment, basis.Present([application.pk])
+    )
+    entries = [application] if application and is_chosen else _entries_of(experiment)
     for entry in entries:
         test = editing.test_of_experiment(test_list := proposals.list_of(entry), experiment)
-        if len(entries) > 1:
+        if len(entries) > 1 or (by is not None and test_list.is_scheduled and _risks_data(experiment)):
             continue
         if by is not None:
             editing.add(test_list, [test], by)
         elif not test_list.is_scheduled:
             test.state, test.added_at = ListedTest.State.LISTED, experiment.created_at
             test.save(update_fields=["state", "added_at"])
+
+
+def _risks_data(experiment: Experiment) -> bool:
+    version = experiment.current
+    return bool(version and risk.risks_to_confirm(outgoing.bound(version.to_engine()), experiment.target))
 
 
 def _entries_of(experiment: Experiment) -> list[Target]:

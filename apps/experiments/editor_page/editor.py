@@ -163,7 +163,7 @@ class Editor:
             self.form = EditorForm(self.draft)
         return self
 
-    def save(self, by: By) -> Experiment | None:
+    def save(self, by: By, application: Target | None = None) -> Experiment | None:
         """The saved experiment, or None with the reasons in `form`, `problems` or `newer`."""
         document: ExperimentDocument | str = self.text
         if self.mode == "form":
@@ -174,7 +174,12 @@ class Editor:
             document = self.form.document
         try:
             return services.save_experiment(
-                document, by=by, instance=self.instance, source=self.text, version=self.version
+                document,
+                by=by,
+                instance=self.instance,
+                source=self.text,
+                version=self.version,
+                application=application,
             )
         except newer_versions.StaleSave as error:
             self.newer = error.newer

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from apps.journeys.services import with_journeys
-from apps.targets.applications import ServiceMap
+from apps.targets.applications import ServiceMap, members_of
 from apps.targets.dependencies import complete, dependent_keys, needed_by
 from apps.targets.models import Target
 from engine.experiment import journeys
@@ -13,10 +13,14 @@ MAX_SERVICES = 24  # on the map
 
 
 class Application:
-    """All services if they fit on the map. Otherwise those that are nearest to the `wanted` ones."""
+    """All services if they fit on the map. Otherwise those that are nearest to the `wanted` ones.
 
-    def __init__(self, wanted: Iterable[int]) -> None:
-        self.names = dict(Target.objects.values_list("pk", "name"))
+    With an `entry` service, it has only the services of that application.
+    """
+
+    def __init__(self, wanted: Iterable[int], entry: Target | None = None) -> None:
+        rows = Target.objects.filter(pk__in=members_of(entry.pk)) if entry else Target.objects.all()
+        self.names = dict(rows.values_list("pk", "name"))
         self._callers = {
             key: [caller for caller in callers if caller in self.names]
             for key, callers in needed_by().items()

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from django import forms
@@ -22,7 +23,7 @@ from apps.experiments.start.actions import (
     STALL,
 )
 from apps.experiments.start.application import Application
-from apps.targets.applications import objectives
+from apps.targets.applications import applications_with, objectives
 from apps.targets.models import Target
 from engine import alerts, kinds
 from engine.assessment.cluster import failover_command
@@ -111,6 +112,7 @@ class CommandField(forms.Field):
 class StartForm(forms.Form):
     """`target` is the key of a service, or `caller-called` for the calls between two.
 
+    `entry` is the entry service of the application that the page was opened for.
     With `look`, it asks the drivers what would restart the service, and proposes a limit that fits.
     """
 
@@ -140,10 +142,11 @@ class StartForm(forms.Form):
     path = PathField()  # as a person entered it
     found = PathField()  # as the summary showed it
 
-    def __init__(self, given: Mapping[str, Any], *, look: bool = False) -> None:
+    def __init__(self, given: Mapping[str, Any], *, look: bool = False, entry: Target | None = None) -> None:
+        self.entry = entry
         self.action = ACTIONS.get(given.get("action", ""), KILL)
         keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
-        self.application = Application(keys)
+        self.application = Application(keys, entry)
         self.service, self.called = self._selected(keys)
         self.objectives = (
             objectives.of_service(self.service.name) if self.service else objectives.Objectives()
@@ -185,6 +188,18 @@ class StartForm(forms.Form):
     @property
     def takes_command(self) -> bool:
         return self.action == FAILOVER and self.data["fault"] == ways.COMMAND
+
+    @cached_property
+    def list_entry(self) -> Target | None:
+        """The entry service of the application whose list gets the test. None if it is not clear which that is."""
+        if self.entry or not self.service:
+            return self.entry
+        keys = [one.entry for one in applications_with(self.service.pk)]
+        entries = list(Target.objects.filter(pk__in=keys, environment=self.service.environment_id))
+        measured = self.application.entry(self.service)
+        if measured in entries:
+            return measured
+        return entries[0] if len(entries) == 1 else None
 
     def _usual_fault(self) -> str:
         if self.action == FAILOVER:

@@ -8,7 +8,7 @@ from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_http_methods, require_POST
 
-from apps.experiments import outgoing, risk, services
+from apps.experiments import as_tests, outgoing, risk, services
 from apps.experiments.failover_waits import without_waits
 from apps.experiments.models import Experiment
 from apps.experiments.start import groups, sentences, users
@@ -52,14 +52,13 @@ class _NeedsJourney(Refused):
 def page(request: HttpRequest) -> HttpResponse:
     """A GET sends nothing to any service: the page asks for its summary once it is shown."""
     given = request.POST.dict() or request.GET.dict() | {"command": ""}  # no link may propose a command
-    form = StartForm(given, look=request.method == "POST")
+    form = StartForm(given, look=request.method == "POST", entry=as_tests.asked_application(request))
     if request.method != "POST":
         return render(request, "experiments/start/page.html", _context(form))
     recipe = _recipe(form)
     if "editor" in request.POST and not recipe:
-        return redirect(
-            reverse("experiments:add", query={"target": form.service.pk} if form.service else None)
-        )
+        chosen = {"target": form.service, "application": form.entry}
+        return redirect(reverse("experiments:add", query={key: row.pk for key, row in chosen.items() if row}))
     try:
         if recipe:
             return _submit(request, form, recipe)
@@ -72,7 +71,7 @@ def page(request: HttpRequest) -> HttpResponse:
 @require_POST
 @remembered()
 def summary(request: HttpRequest) -> HttpResponse:
-    form = StartForm(request.POST.dict(), look=True)
+    form = StartForm(request.POST.dict(), look=True, entry=as_tests.asked_application(request))
     return render(request, "experiments/start/choices.html", _context(form) | _summary(form, request.user))
 
 
@@ -86,16 +85,23 @@ def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpRespon
         named = document | {"name": services.free_name(document["name"])}
         return open_editor(request, Definition.from_dict(named).to_document())
     definition = _rehearsed(recipe, document, request.user)
+    if "save" in request.POST:
+        experiment = _saved(definition, request.user, form.list_entry)
+        return (
+            as_tests.redirect_to_list(experiment, form.list_entry)
+            if form.list_entry
+            else redirect(experiment)
+        )
     verb = "Schedule" if "schedule" in request.POST else "Start"
     if question := risk.confirmation(request, definition, recipe.service, _address(form), verb):
         return question
-    experiment = _saved(definition, request.user)
+    experiment = _saved(definition, request.user, form.list_entry)
     if "schedule" in request.POST:
         return redirect(reverse("schedules:add", query={"experiment": experiment.pk}))
     return redirect("runs:start", experiment.pk, preserve_request=True)
 
 
-def _saved(definition: Definition, by: By) -> Experiment:
+def _saved(definition: Definition, by: By, application: Target | None) -> Experiment:
     """The same choices lead to the same experiment, so that its runs can be compared."""
     document = definition.to_document()
     namesakes: Iterable[Experiment] = Experiment.objects.filter(
@@ -107,7 +113,8 @@ def _saved(definition: Definition, by: By) -> Experiment:
             return earlier
         if earlier.current and without_waits(earlier.current.document) == without_waits(same):
             return services.save_experiment(same, by=by, instance=earlier)
-    return services.save_experiment({**document, "name": services.free_name(definition.name)}, by=by)
+    named = {**document, "name": services.free_name(definition.name)}
+    return services.save_experiment(named, by=by, application=application)
 
 
 def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
@@ -163,7 +170,7 @@ def _refusal(form: StartForm, error: EngineError) -> dict[str, object]:
     fix, button = error.fix, None
     if fix and fix.kind == "calls":
         chosen = {"action": form.action.key, "target": f"{keys[fix.service]}-{keys[fix.to]}"}
-        button = "Select these calls", reverse("experiments:start", query=chosen)
+        button = "Select these calls", _address_with(form, chosen)
     elif form.service and isinstance(error, _NeedsJourney):
         button = "Add journey", _new_journey(form.application, form.service)
     elif form.service and not form.action.disk_fault and not (fix and fix.command):
@@ -184,7 +191,12 @@ def _address(form: StartForm) -> str:
         if form.data.get(name) not in (None, "", form.defaults.get(name))
         and (name != "allowed" or form.is_impact_chosen)
     }
-    return f"{reverse('experiments:start')}?{urlencode(chosen)}"
+    return _address_with(form, chosen)
+
+
+def _address_with(form: StartForm, chosen: dict[str, str]) -> str:
+    application = {"application": str(form.entry.pk)} if form.entry else {}
+    return f"{reverse('experiments:start')}?{urlencode(application | chosen)}"
 
 
 def _context(form: StartForm) -> dict[str, object]:

@@ -51,6 +51,21 @@ def applications(names: Mapping[int, str], kinds: Mapping[int, str]) -> list[App
     return found
 
 
+def visible_applications() -> list[Application]:
+    rows = list(Target.objects.values_list("pk", "name", "kind"))
+    return applications({key: name for key, name, _ in rows}, {key: kind for key, _, kind in rows})
+
+
+def applications_with(service: int) -> list[Application]:
+    """Returns the visible applications that have the service with this key."""
+    return [one for one in visible_applications() if service in one.labels]
+
+
+def members_of(entry: int) -> set[int]:
+    """Returns the keys of the visible services of the application with this entry service."""
+    return ServiceMap(dict(Target.objects.values_list("pk", "kind")), needed_by()).members(entry)
+
+
 def is_proxy(name: str) -> bool:
     """Discovery names a proxy after its program, and people name it after its job."""
     return bool(_PROXY.fullmatch(name))

@@ -2,20 +2,19 @@
 
 from django import template
 
-from apps.targets.applications import applications, short_name, with_short_name
+from apps.targets.applications import applications_with, short_name, visible_applications, with_short_name
 from apps.targets.models import Target
 from engine.assessment.result import Finding
 
 register = template.Library()
 register.filter("beside", short_name)
+register.filter("applications_with", applications_with)
 
 
 @register.filter
 def application_name(service: Target) -> str:
     """Returns what the Overview calls the application that users enter at this service, or else the service's name."""
-    rows = list(Target.objects.values_list("pk", "name", "kind"))
-    found = applications({key: name for key, name, _ in rows}, {key: kind for key, _, kind in rows})
-    return next((one.label for one in found if one.entry == service.pk), service.name)
+    return next((one.label for one in visible_applications() if one.entry == service.pk), service.name)
 
 
 @register.filter

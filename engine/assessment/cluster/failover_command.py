@@ -65,7 +65,7 @@ def refuse_unsuited(service: Target) -> None:
     if not suits(service):
         why = (
             f"{service.name} is not a PostgreSQL, MySQL, MariaDB, Redis or MongoDB store. Assess the store itself. "
-            "To see what users notice, choose “Fail over” in New experiment."
+            "To see what users notice, choose “Fail over” in Add test."
         )
         raise BadInput([Problem(OPTION, why)])
 

@@ -105,7 +105,7 @@ class ClusterQuestion(Question):
         return []
 
     def plan_failover(self, store: Store) -> Asking:
-        """Returns the one fault by which the page New experiment asks this question about a leader."""
+        """Returns the one fault by which the page Add test asks this question about a leader."""
         (fault,), *_ = self.faults(store)
         return fault
 

@@ -1,10 +1,11 @@
-// New experiment: asks the server for the summary after each choice. Start works only for what the summary shows.
+// Add test: asks the server for the summary after each choice. The buttons work only for what the summary shows.
 import '../controls/copy.js'
 import { drawPicker } from './target-picker.js'
 
 const TYPING_PAUSE = 400 // ms
 const form = document.getElementById('start')
 const part = (id) => document.getElementById(id)
+const application = form.elements.application ? { application: form.elements.application.value } : {}
 const drawMaps = () => part('picker').querySelectorAll('.picker').forEach(drawPicker)
 let pending = new AbortController()
 let isTargetNew = false // then the defaults of the other fields change too
@@ -31,7 +32,7 @@ function show(answer) {
   isTargetNew = isFaultNew = false
   drawMaps()
   if (focused) part(focused)?.focus({ preventScroll: true })
-  part('to-templates').search = `target=${Number.parseInt(new FormData(form).get('target')) || ''}`
+  part('to-templates').search = new URLSearchParams({ ...application, target: Number.parseInt(new FormData(form).get('target')) || '' })
 }
 
 async function update(pause = 0) {
@@ -56,7 +57,7 @@ async function update(pause = 0) {
 
 form.addEventListener('input', ({ target }) => {
   if (target.id === 'other-service') {
-    location.search = new URLSearchParams({ action: new FormData(form).get('action'), target: target.value })
+    location.search = new URLSearchParams({ ...application, action: new FormData(form).get('action'), target: target.value })
     return
   }
   const option = target.closest('.allowed p')?.querySelector('[type=radio]')

@@ -36,7 +36,7 @@ def agents() -> dict[str, str]:
 def test_the_first_page_matches_the_pods_with_their_agents(stores: Stores, admin_client: Client) -> None:
     for _ in range(2):
         answer = admin_client.post(reverse("add_address"), {"url": stores.url("db.shop")})
-        assert answer.url == reverse("assessments:plan", args=[Target.objects.get().pk])
+        assert answer.url == reverse("applications:detail", args=[Target.objects.get().pk])
     assert agents() == {"db-1": "node-1", "db-2": "node-1"}
 
 

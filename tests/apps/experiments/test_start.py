@@ -1,4 +1,4 @@
-"""New experiment, and the confirmation before all nodes of a store end."""
+"""Add test, and the confirmation before all nodes of a store end."""
 
 import pytest
 from selectolax.lexbor import LexborHTMLParser

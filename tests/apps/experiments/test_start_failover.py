@@ -1,4 +1,4 @@
-"""The choice Fail over in New experiment."""
+"""The choice Fail over in Add test."""
 
 import sys
 
@@ -7,7 +7,6 @@ import pytest
 from apps.dashboard import _setup_views
 from apps.dashboard.models import Setup
 from apps.experiments.models import Experiment
-from apps.experiments.start import first_experiment
 from apps.experiments.start.failover import FailoverRecipe
 from apps.experiments.start.form import StartForm
 from apps.runs.changes.storing import outdated
@@ -97,7 +96,7 @@ def test_health_checks_are_lenient_only_beside_journeys(shop):
     ]
 
 
-def test_the_store_that_can_fail_over_is_preselected_and_proposed(shop, orders):
+def test_the_store_that_can_fail_over_is_preselected(shop, orders):
     pooler, cache = make_target("pooler", "redis"), make_target("cache", "redis")
     cache.nodes.exclude(name="n0").delete()
     pooler.depends_on.add(orders)
@@ -105,7 +104,6 @@ def test_the_store_that_can_fail_over_is_preselected_and_proposed(shop, orders):
     Target.objects.filter(pk=orders.pk).update(entry="127.0.0.1:9100")
     assert StartForm({"action": "failover"}).service == orders
     assert StartForm({"action": "failover", "target": str(cache.pk)}).takes_command
-    assert first_experiment([shop, orders], checks_data=True).url.endswith(f"=failover&target={orders.pk}")
 
 
 def test_a_set_up_asks_for_the_login_of_the_store_and_not_of_its_balancer(shop, orders):

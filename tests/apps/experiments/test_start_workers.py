@@ -1,4 +1,4 @@
-"""New experiment on Docker's voting app: its worker, and services that are gone for the whole fault."""
+"""Add test on Docker's voting app: its worker, and services that are gone for the whole fault."""
 
 import pytest
 from selectolax.lexbor import LexborHTMLParser

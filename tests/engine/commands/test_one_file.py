@@ -22,7 +22,7 @@ MAY_NAME_FAULTS = {
     "engine/assessment/questions/": "each question chooses its faults",
     "engine/journeys/recording/": "`action` is an attribute of a form",
     "engine/experiment/preflight.py": "`exec` is a kind of fix",
-    "apps/experiments/start/": "the three faults of New experiment",
+    "apps/experiments/start/": "the three faults of Add test",
     "apps/experiments/editor_page/choices.py": "the faults that the editor offers first",
     "engine/assessment/advice/next_steps.py": "the faults that every service should get",
     "apps/assessments/scores.py": "replaces the outcomes that earlier releases stored",

@@ -1,4 +1,4 @@
-"""Real runs on `web_shop`, as New experiment starts them. The prefix `fixed-` names a run on the fixed application.
+"""Real runs on `web_shop`, as Add test starts them. The prefix `fixed-` names a run on the fixed application.
 
 | name | fault |
 | cut, long-cut | calls from shop to redis cut off, for 10 s and 35 s |

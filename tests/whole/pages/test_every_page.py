@@ -37,6 +37,7 @@ NO_PAGES = {
     "assessments:stop", "assessments:resume", "assessments:restart", "assessments:again", "assessments:accept",
     "assessments:reopen", "assessments:continue", "assessments:share", "assessments:revoke",
     "assessments:assign", "monitors:replace_heartbeat", "monitors:delete_heartbeat", "monitors:delete_maintenance",
+    "experiments:add_to_list",
     "applications:propose", "applications:choose", "applications:run", "applications:remove",
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",

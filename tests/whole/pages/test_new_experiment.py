@@ -65,7 +65,7 @@ def test_a_main_job_starts_in_five_clicks_and_its_report_explains_it(shop, looke
 
     log_in(page, shop)
     page.goto(shop.url)
-    click("link", "New experiment")
+    click("link", "Add test")
     click("radio", action)
     click("radio", target)
     expect(page.locator("#measured")).to_contain_text("GET /products at nginx")

@@ -64,7 +64,7 @@ def test_a_command_without_an_effect_does_not_pass():
 
 
 def test_an_application_is_refused_with_the_way_to_test_it():
-    with pytest.raises(BadInput, match="choose “Fail over” in New experiment"):
+    with pytest.raises(BadInput, match="choose “Fail over” in Add test"):
         planned(store(kind="http"), failover_command=COMMAND)
 
 

@@ -1,4 +1,4 @@
-"""What the page New experiment learns of a real process before it is killed."""
+"""What the page Add test learns of a real process before it is killed."""
 
 import os
 import signal
