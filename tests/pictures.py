@@ -59,7 +59,11 @@ def _take(board: Board, page: Page) -> None:
     page.goto(f"{board.url}/runs/{run['id']}/report/")
     expect(page.locator("#player")).to_be_visible()
     page.screenshot(path=IMAGES / "report.png", clip=_top(835))
-    page.goto(f"{board.url}/experiments/start/?action=slow")
+    page.goto(board.url)
+    page.locator("#applications").get_by_role("link", name="shop demo", exact=True).first.click()
+    page.get_by_role("link", name="Add test").click()
+    page.get_by_role("radio", name=re.compile("^Slow down")).click()
+    expect(page.locator("#start[aria-busy=true]")).to_have_count(0)
     page.get_by_role("radio", name=re.compile("^Calls from .*api.* to .*payments")).click()
     expect(page.locator("#summary[data-ready]")).to_be_visible()
     page.screenshot(path=IMAGES / "experiment.png", full_page=True)
@@ -84,16 +88,15 @@ def _service(board: Board, page: Page) -> None:
 
 
 def _schedule(page: Page) -> None:
-    """Runs the experiment and schedules it from its report, as the tutorial does."""
-    page.get_by_role("button", name="Start", exact=True).click()
-    expect(page.get_by_role("button", name="Run again")).to_be_visible(timeout=120_000)
-    page.get_by_role("link", name="Schedule", exact=True).click()
+    """Saves the test and schedules the shop's list, as the tutorial does."""
+    page.get_by_role("button", name="Save", exact=True).click()
+    page.get_by_role("link", name="Add schedule").click()
     page.get_by_label("When", exact=True).fill("weekdays at 9:30")
     expect(page.locator("#times")).to_contain_text("09:30")
     page.get_by_label("When", exact=True).blur()
     page.screenshot(path=IMAGES / "schedule.png", clip=_top(662))
     page.get_by_role("button", name="Save", exact=True).click()
-    page.wait_for_url("**/schedules/")
+    page.wait_for_url(lambda url: "/schedules/add/" not in url)
 
 
 def _verify_fix(board: Board, page: Page) -> None:
