@@ -18,10 +18,18 @@ MAX_QUERIES = 15
 # Its journeys, findings, assessment and resources, and for its templates the arrows, its neighbors and their journeys
 MORE = {"targets:detail": 10}
 # Whether a node may run on another host, the services to mark as stateless, and the name of the application
-MORE["assessments:plan"] = 6
-MORE |= {"experiments:detail": 7, "experiments:edit": 4}  # the present names of the services and nodes
+MORE["assessments:plan"] = 7
+MORE |= {"experiments:detail": 11, "experiments:edit": 4}  # the present names of the services, and its lists
 MORE["assessments:detail"] = 1  # its links
-MORE |= {"targets:delete": 8, "targets:edit": 11}  # each kind of row that can depend on a service
+MORE |= {"targets:delete": 9, "targets:edit": 12}  # each kind of row that can depend on a service
+WITH_APPLICATION = (
+    "targets:detail",
+    "experiments:detail",
+    "assessments:detail",
+    "runs:detail",
+    "runs:report",
+)
+MORE |= {name: MORE.get(name, 0) + 5 for name in WITH_APPLICATION}  # the map, for the application's name
 MORE |= dict.fromkeys(OVERVIEWS, MAX_OVERVIEW_QUERIES - MAX_QUERIES)
 
 
