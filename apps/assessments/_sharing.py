@@ -75,7 +75,7 @@ TABLE: Table = {
     plan_parts.FullPlan: Fields("steps not_tested repairs"),
     plan_parts.Options: Fields(
         "only tipping_point restart max_durations fail_on quick calls known budget has_baseline verifies "
-        "allow_data_loss like test_data max_lost_writes locks also",
+        "allow_data_loss like test_data max_lost_writes locks also max_wait stateless",
         signed_in="failover_command",
     ),
     plan_parts.StoreSetup: Fields(

@@ -1,6 +1,6 @@
 """Advances stored assessments from run to run.
 
-The engine's `course.next_action` decides what is next. This module starts that run, waits, or ends.
+The engine's `loop.advance` decides what is next. This module stores its decisions, and queues the runs.
 All state is in the database, so the tick of any host can continue an assessment.
 """
 
@@ -24,19 +24,17 @@ from apps.experiments.models import Experiment, ExperimentVersion
 from apps.runs.models import LIST_RUN, Halt, Run, assessment_behind
 from apps.runs.services import request_run
 from apps.runs.workers import turns
+from engine import state as files
 from engine.assessment import Plan, Step, Try
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.plans import continuation
-from engine.assessment.progress import course
+from engine.assessment.progress import course, loop
 from engine.assessment.reports import reporting
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Refused
-from engine.formats.text import seconds
 from engine.judge.result import Result
 from engine.runtime import in_run
 
-FIRST_PAUSE = timedelta(seconds=20)  # between two checks of a broken application; later pauses grow
-MAX_PAUSE = timedelta(minutes=1)
 MAX_WAIT = timedelta(minutes=30)  # an assessment stops if the application stays broken for this long
 _RESULT_FIELDS = ("options", "plan", "report", "state", "reason", "verdict", "steps", "steps_done", "states")
 ANSWERED = "The application has answered again. Checking whether it keeps working."
@@ -71,11 +69,11 @@ def _needs_advancing(assessment: Assessment) -> bool:
         return True
     if assessment.state == State.ASKED:
         return _has_approval_expired(assessment)
-    if _reason_to_stop(assessment, last):
+    if (position := _position(assessment, last)).reason_to_stop:
         return True
     if last and not last.run.done:
         return has_answered(assessment, last.run) and assessment.reason != ANSWERED
-    return assessment.state != State.WAITING or _is_time_to_check(assessment, last)
+    return assessment.state != State.WAITING or not position.time_to_check
 
 
 def has_answered(assessment: Assessment, run: Run | None) -> bool:
@@ -111,48 +109,51 @@ def locked(pk: int) -> Assessment:
 
 def advance(assessment: Assessment) -> None:
     """Starts the assessment's next run, waits, or ends it. Raises EngineError if the next run may not start."""
-    last = _last_attempt(assessment)
     if _has_approval_expired(assessment):
         end(assessment, State.STOPPED, "The approval has expired.")
     elif assessment.state not in Assessment.UNDER_WAY:
         _store_findings_and_score(assessment)
-    elif reason := _reason_to_stop(assessment, last):
-        end(assessment, State.STOPPED, reason)
-    elif last is None or last.run.done:
-        _take_next_action(assessment, last)
-    elif has_answered(assessment, last.run):
-        _save_state(assessment, State.WAITING, ANSWERED)
-
-
-def _take_next_action(assessment: Assessment, last: Attempt | None) -> None:
-    """Asks the engine what follows the `last` attempt, and then ends the assessment, waits, or starts that step."""
-    if (last is None or last.read) and _waits_for_other_run(assessment):
-        return
-    plan, tries = _read_new_results(assessment)
-    may_restart = assessment.restart or assessment.options["restart"]
-    is_resumed = bool(last and last.run.created_at < assessment.since and not assessment.restart)
-    action = course.next_action(
-        plan if may_restart else without_restarts(plan), tries, after_pause=is_resumed
-    )
-    if action.kind == course.DONE:
-        end(assessment, State.DONE, action.text)
-        return
-    assert action.step is not None
-    if action.kind == course.WAIT:
-        if _time_waited(assessment) > MAX_WAIT:
-            end(
-                assessment, State.STOPPED, f"{action.text} Stopped after {seconds(MAX_WAIT.total_seconds())}."
-            )
-            return
-        _enter_waiting_state(assessment, action.text)
-        if not _is_time_to_check(assessment, last):
-            return
     else:
-        _save_state(assessment, State.RUNNING, action.text)
-    if not consent.is_given(assessment):
-        consent.ask(assessment)
-    elif not _waits_for_other_run(assessment):
-        _start_step(assessment, action.step)
+        loop.advance(_Keeper(assessment))
+
+
+class _Keeper(loop.Keeper):
+    """Keeps a locked assessment for one call of `loop.advance`."""
+
+    def __init__(self, assessment: Assessment) -> None:
+        self._assessment, self._last = assessment, _last_attempt(assessment)
+
+    def read_position(self) -> loop.Position:
+        return _position(self._assessment, self._last)
+
+    def waits_for_run(self) -> bool:
+        if self._last is None or self._last.read:
+            return _waits_for_other_run(self._assessment)
+        if not self._last.run.done and has_answered(self._assessment, self._last.run):
+            _save_state(self._assessment, State.WAITING, ANSWERED)
+        return not self._last.run.done
+
+    def read_progress(self) -> tuple[Plan, list[Try]]:
+        plan, tries = _read_new_results(self._assessment)
+        may_restart = self._assessment.restart or self._assessment.options["restart"]
+        return (plan if may_restart else without_restarts(plan)), tries
+
+    def enter_state(self, state: loop.State, reason: str) -> None:
+        """A new wait also stores the findings, and sends a notification."""
+        if state not in Assessment.UNDER_WAY:
+            end(self._assessment, state, reason)
+            return
+        begins_to_wait = state == State.WAITING and self._assessment.state != State.WAITING
+        _save_state(self._assessment, state, reason)
+        if begins_to_wait:
+            _store_findings_and_score(self._assessment)
+            notices.waits(self._assessment)
+
+    def start_run(self, step: Step) -> None:
+        if not consent.is_given(self._assessment):
+            consent.ask(self._assessment)
+        elif not _waits_for_other_run(self._assessment):
+            _start_step(self._assessment, step)
 
 
 def without_restarts(plan: Plan) -> Plan:
@@ -165,17 +166,26 @@ def _last_attempt(assessment: Assessment) -> Attempt | None:
     return assessment.attempts.select_related("run").defer("run__result", "run__target_document").last()
 
 
-def _reason_to_stop(assessment: Assessment, last: Attempt | None) -> str:
-    """Returns the halt or the aborted run that stops the assessment, in words, or "" if there is none.
+def _position(assessment: Assessment, last: Attempt | None) -> loop.Position:
+    """Returns what has happened since the assessment was started or resumed. A halt counts even if it is over."""
+    halt = Halt.objects.filter(Q(at__gte=assessment.since) | Q(lifted_at=None)).first()
+    run = last.run if last and last.run.created_at >= assessment.since else None
+    max_wait = assessment.options.get("max_wait")
+    return loop.Position(
+        max_wait=MAX_WAIT.total_seconds() if max_wait is None else max_wait,
+        halt=files.Halt(halt.at.isoformat(), halt.by, halt.reason) if halt else None,
+        last_run=str(run.pk) if run else "",
+        stop_reason=run.stop_reason if run else "",
+        is_resumed=bool(last and not run and not assessment.restart),
+        check_ages=_check_ages(assessment) if last and last.step == CHECK else (),
+    )
 
-    A halt since the assessment was started or resumed counts even if the halt is over.
-    A run whose worker died has no `stop_reason`, so its step is repeated instead.
-    """
-    if halt := Halt.objects.filter(Q(at__gte=assessment.since) | Q(lifted_at=None)).first():
-        return f"Halted by {halt.by}: “{halt.reason}”"
-    if last and last.run.stop_reason and last.run.created_at >= assessment.since:
-        return f"Run {last.run_id} was stopped: {last.run.stop_reason}"
-    return ""
+
+def _check_ages(assessment: Assessment) -> list[float]:
+    last_other = assessment.attempts.exclude(step=CHECK).values_list("pk", flat=True).last()
+    checks = assessment.attempts.filter(pk__gt=last_other or 0, run__created_at__gte=assessment.since)
+    ends, now = checks.values_list("run__finished_at", flat=True), timezone.now()
+    return [(now - ended).total_seconds() for ended in ends if ended]
 
 
 def _waits_for_other_run(assessment: Assessment) -> bool:
@@ -190,29 +200,6 @@ def _waits_for_other_run(assessment: Assessment) -> bool:
     if other_run and assessment.state == State.RUNNING:
         _save_state(assessment, State.RUNNING, f"Waiting for run {other_run} to end.")
     return other_run is not None
-
-
-def _enter_waiting_state(assessment: Assessment, reason: str) -> None:
-    """Marks the assessment as waiting for a broken application. A new wait also stores findings and notifies."""
-    is_new = assessment.state != State.WAITING
-    _save_state(assessment, State.WAITING, reason)
-    if is_new:
-        _store_findings_and_score(assessment)
-        notices.waits(assessment)
-
-
-def _time_waited(assessment: Assessment) -> timedelta:
-    """Returns the time since the last run that was not a check, or since a person resumed, whichever is shorter."""
-    ended = assessment.attempts.exclude(step=CHECK).values_list("run__finished_at", flat=True).last()
-    return timezone.now() - max(ended or assessment.since, assessment.since)
-
-
-def _is_time_to_check(assessment: Assessment, last: Attempt | None) -> bool:
-    """Returns whether a waiting assessment should check the application again. The pauses grow with the wait."""
-    if last is None or last.run.created_at < assessment.since:
-        return True  # a person has just resumed the assessment
-    pause = min(max(FIRST_PAUSE, _time_waited(assessment) / 4), MAX_PAUSE)
-    return timezone.now() - (last.run.finished_at or last.run.created_at) >= pause
 
 
 def _start_step(assessment: Assessment, step: Step) -> None:
@@ -242,7 +229,7 @@ def _planned_experiment(assessment: Assessment, step: Step) -> Experiment:
     """Stores and returns the experiment of a step that chaosboard has planned. Raises Refused."""
     step = renamed.with_present_names(assessment, step)
     if not assessment.options.get("allow_data_loss"):
-        refuse_unmarked(assessment.target, step)
+        refuse_unmarked(assessment.target, step, assessment.options.get("stateless", ()))
     try:
         return experiments.of_step(assessment, step, assessment.by)
     except BadInput as error:  # as after a change of the guard rails

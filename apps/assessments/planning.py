@@ -78,22 +78,23 @@ def problems_of_command(command: str, by: By) -> list[Problem]:
     return rights.problems(failover_command.privileges_of(command), by)
 
 
-def refuse_new_risks(target: Target, plan: Plan, open_steps: Sequence[Step]) -> None:
+def refuse_new_risks(
+    target: Target, plan: Plan, open_steps: Sequence[Step], stateless: Collection[str]
+) -> None:
     """Raises NeedsConsent if an open step of a stored plan would now put existing data at risk."""
     with visibility.everything():
         rows = list(complete().filter(name__in={target.name, *(service.name for service in plan.services)}))
-        services = [row.to_engine() for row in rows]
-    guard = data_loss.Guard(plan.entry, services, is_allowed=False, live=_are_reachable(rows))
-    planned = [step for step in open_steps if not step.is_experiment]  # a user has chosen those
-    guard.refuse_new_risks([*planned, *plan.unasked_repairs])
+        services = data_loss.mark_stateless([row.to_engine() for row in rows], stateless)
+    data_loss.refuse_resume(plan, open_steps, services, live=_are_reachable(rows))
 
 
-def refuse_unmarked(entry: Target, step: Step) -> None:
+def refuse_unmarked(entry: Target, step: Step, stateless: Collection[str]) -> None:
     """Raises NeedsConsent if the step needs a service to be marked as stateless, and it is not marked now."""
     names = {fault.get("service", step.service) for fault in step.document["faults"]}
     with visibility.everything():
         services = [row.to_engine() for row in complete().filter(name__in=names)]
-    data_loss.refuse_unmarked(entry.name, services, step)
+    marked = [service.name for service in services if service.name in stateless]
+    data_loss.refuse_unmarked(entry.name, data_loss.mark_stateless(services, marked), step)
 
 
 def refuse_stopped(services: Iterable[Target | None]) -> None:
@@ -142,7 +143,8 @@ class _Scope:
     ) -> Plan:
         """Has the engine plan these services, and lists their dependencies of other teams under *Not tested*."""
         rows = self._rows.values()
-        services = {service.name: service for service in with_journeys(map(self._service_within_scope, rows))}
+        marked = data_loss.mark_stateless(list(map(self._service_within_scope, rows)), options.stateless)
+        services = {service.name: service for service in with_journeys(marked)}
         max_durations = {
             row.name: row.environment.max_duration for row in rows if row.environment.max_duration
         }

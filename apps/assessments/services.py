@@ -1,5 +1,6 @@
 """Operations on assessments and findings, for the pages, the API, schedules and commands."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from django.db import IntegrityError, transaction
@@ -49,6 +50,7 @@ __all__ = [
     "current_run",
     "findings_of",
     "latest",
+    "limit_wait",
     "open_findings",
     "plan_of",
     "prepare",
@@ -250,17 +252,29 @@ def stop(assessment: Assessment, by: By, reason: str = "") -> None:
     assessment.refresh_from_db()
 
 
-def resume(assessment: Assessment, by: By, confirmation: str = "", *, allow_data_loss: bool = False) -> None:
-    """Continues a stopped assessment with its open steps, or has a waiting one check the application at once."""
+def resume(
+    assessment: Assessment,
+    by: By,
+    confirmation: str = "",
+    *,
+    allow_data_loss: bool = False,
+    stateless: Sequence[str] = (),
+) -> None:
+    """Continues a stopped assessment with its open steps, or has a waiting one check the application at once.
+
+    The services in `stateless` count as such until it stops again.
+    """
     if assessment.state == State.STOPPED and not (
         allow_data_loss or assessment.options.get("allow_data_loss")
     ):
         consent.refuse_without_role(assessment)
         with veiled.errors(assessment), everything():
             planning.refuse_new_risks(
-                assessment.target, Plan.from_dict(assessment.plan), open_steps(assessment)
+                assessment.target, Plan.from_dict(assessment.plan), open_steps(assessment), stateless
             )
-    _resume_or_restart(assessment, by, confirmation, restart=False, allow_data_loss=allow_data_loss)
+    _resume_or_restart(
+        assessment, by, confirmation, restart=False, allow_data_loss=allow_data_loss, stateless=stateless
+    )
 
 
 @transaction.atomic
@@ -292,7 +306,13 @@ def restart(assessment: Assessment, by: By) -> None:
 
 
 def _resume_or_restart(
-    assessment: Assessment, by: By, confirmation: str, *, restart: bool, allow_data_loss: bool = False
+    assessment: Assessment,
+    by: By,
+    confirmation: str,
+    *,
+    restart: bool,
+    allow_data_loss: bool = False,
+    stateless: Sequence[str] = (),
 ) -> None:
     """Has a stopped or waiting assessment go on in the name of `by`, with a restart first if `restart` is set."""
     consent.refuse_without_role(assessment)
@@ -310,9 +330,18 @@ def _resume_or_restart(
         consent.confirm(stored, confirmation)
         if stored.state == State.STOPPED:
             stored.state = State.RUNNING
+            stored.options = {**stored.options, "max_wait": None, "stateless": list(stateless)}
             _save_unless_another_is_active(stored)
         _run_or_ask_for_approval(stored)
     assessment.refresh_from_db()
+
+
+@transaction.atomic
+def limit_wait(assessment: Assessment, seconds: float) -> None:
+    """Sets how long the application may stay broken, until the assessment stops."""
+    stored = course.locked(assessment.pk)
+    stored.options = {**stored.options, "max_wait": seconds}
+    stored.save(update_fields=["options"])
 
 
 def restartable(assessment: Assessment) -> list[str]:
@@ -361,7 +390,10 @@ def run_again(
         as_assessed = findings.as_assessed(row)
         earlier_options = Options.from_dict(row.assessment.options) if row.assessment else USUAL
         options = verification.options_for(
-            as_assessed, replace(earlier_options, restart=False, allow_data_loss=allow_data_loss)
+            as_assessed,
+            replace(
+                earlier_options, restart=False, allow_data_loss=allow_data_loss, max_wait=None, stateless=()
+            ),
         )
     if problems := planning.problems_of_command(options.failover_command, by):
         raise Refused(f"Can't verify the fix: {problems[0].message}.")

@@ -146,6 +146,8 @@ class Options(JsonObject):
     locks: Annotated[bool, "also test whether a lock in a store can have two holders"] = False
     failover_command: Annotated[str, "fails a managed store over, and is then the only fault"] = ""
     also: Annotated[tuple[str, ...], "questions that run only if they are selected, beside the others"] = ()
+    max_wait: Annotated[float | None, "for a person to restart a service; null for the default"] = None
+    stateless: Annotated[tuple[str, ...], "services that count as stateless for one command"] = ()
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from django.urls import reverse
 from apps import links
 from apps.assessments import course, findings, services
 from apps.assessments import page as _page
-from apps.assessments.models import Assessment, Finding
+from apps.assessments.models import Assessment, Attempt, Finding
 from apps.dashboard.setup_stores import add_cluster
 from apps.live import presence
 from apps.live.answers import BROKER_ERRORS
@@ -24,12 +24,14 @@ from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets import backends
 from apps.targets.models import Target
 from chaosboard.management.verdicts import VerdictCommand
-from engine.assessment import Plan
+from engine.assessment import Options, Plan, Try
 from engine.assessment.commands import live_progress, verification
+from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.errors import BadInput, EngineError, Problem, Refused, suggest
 from engine.formats.text import count
+from engine.records.events import Event
 from engine.records.verdict import Verdict
 from engine.run.commands import assess_command, assess_progress
 from engine.runtime.crash import BAD_INPUT
@@ -38,6 +40,7 @@ from engine.target import urls
 
 POLL_INTERVAL = 0.5  # seconds
 MAX_ABSENCE = 300.0  # seconds without a worker, as during an upgrade, until the command stops the assessment
+FOLLOWED = ("phase", "fault", "note", "fact")  # the kinds of events that the follower reads
 NO_WORKER = "No worker is running. Start chaosboard."
 
 State = Assessment.State
@@ -48,6 +51,10 @@ class Command(VerdictCommand):
         "Assesses a stored service, or a store by its URL. "
         "Exit status: 0 no new finding, 1 findings, 2 inconclusive, 3 bad input."
     )
+
+    def create_parser(self, prog_name: str, subcommand: str, **kwargs: Any) -> CommandParser:
+        """Lets the option `--version` replace Django's own."""
+        return super().create_parser(prog_name, subcommand, conflict_handler="resolve", **kwargs)
 
     def add_arguments(self, parser: CommandParser) -> None:
         assess_command.add_arguments(parser)
@@ -81,10 +88,6 @@ def _assess(arguments: Namespace) -> int:
             "The dashboard takes neither --context nor --image.",
             "Set CHAOSBOARD_CONTEXT or CHAOSBOARD_IMAGE.",
         )
-    if arguments.stateless:
-        raise Refused(
-            "The dashboard does not take --stateless.", "Select “Stateless” in the service's settings."
-        )
     by, is_url = getpass.getuser(), urls.is_argument(arguments.file)
     target = _cluster(arguments, by) if is_url else _service(arguments.file)
     arguments.file = target.name  # later commands need no URL
@@ -94,7 +97,8 @@ def _assess(arguments: Namespace) -> int:
             f"--ssh is for a URL or a file, and {target.name} is a stored service.", f"Choose SSH at {page}"
         )
     old, wait = assess_command.read_baseline(arguments), assess_command.wait_of(arguments)
-    options, verbose = assess_command.options_of(arguments), arguments.verbose
+    options = assess_command.options_of(arguments, DEFECTS if is_url else FINDINGS)
+    verbose = arguments.verbose
     verified, row = _to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
     if verified:
         options = verification.options_for(verified, options)
@@ -103,7 +107,7 @@ def _assess(arguments: Namespace) -> int:
             _print_plan(services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
-        assessment = _resumed(target, by, arguments.confirm, allow_data_loss=options.allow_data_loss)
+        assessment = _resumed(target, by, arguments.confirm, options)
     else:
         is_asked = is_url and not arguments.yes
         if is_asked:
@@ -111,18 +115,26 @@ def _assess(arguments: Namespace) -> int:
             assess_command.confirm(plan, is_confirmed=False)
         with status_line.Status(live_progress.PLANNING):
             assessment = services.begin(
-                target, options, by=by, trigger="command", confirmation=arguments.confirm, finding=row
+                target,
+                options,
+                by=by,
+                trigger="command",
+                confirmation=arguments.confirm,
+                finding=row,
+                target_version=arguments.target_version,
             )
         if not is_asked:
             _print_plan(services.plan_of(assessment), verbose=verbose or is_url)
     if assessment.state == State.ASKED and assessment.approval:
         raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow the assessment.")
+    if assessment.active:
+        services.limit_wait(assessment, wait)
     print(f"Assessment {assessment.pk}: {links.absolute(assessment.get_absolute_url())}", flush=True)
     if assessment.active and not _has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
     with status_line.Status("Waiting for the first run") as line:
-        live = live_progress.LiveProgress(Plan.from_dict(assessment.plan), line, old)
-        _follow_to_end(assessment, by, wait, _Progress(assessment, verbose, live))
+        follower = assess_progress.Follower(Plan.from_dict(assessment.plan), line, old, verbose=verbose)
+        _follow_to_end(assessment, by, _News(assessment, follower, wait))
     if verified:
         return assess_command.conclude_verification(verified, services.report_of(assessment), arguments)
     status = assess_command.conclude(services.report_with_resolutions(assessment), arguments, old)
@@ -178,22 +190,24 @@ def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Fin
     return found, next(unclosed, None)
 
 
-def _resumed(target: Target, by: str, confirmation: str, *, allow_data_loss: bool = False) -> Assessment:
+def _resumed(target: Target, by: str, confirmation: str, options: Options) -> Assessment:
     if (assessment := services.latest(target)) is None:
         raise Refused(f"{target.name} has no assessment.", "Leave out --resume.")
     if assessment.state in (State.STOPPED, State.WAITING):
-        services.resume(assessment, by, confirmation, allow_data_loss=allow_data_loss)
+        services.resume(
+            assessment, by, confirmation, allow_data_loss=options.allow_data_loss, stateless=options.stateless
+        )
     elif assessment.state == State.DONE:
         print(assess_command.FINISHED, file=sys.stderr)
     return assessment
 
 
-def _follow_to_end(assessment: Assessment, by: str, wait: float, progress: "_Progress") -> None:
+def _follow_to_end(assessment: Assessment, by: str, news: "_News") -> None:
     """Ctrl-C and SIGTERM, as when a build is canceled, stop the assessment."""
     before, why = signal.signal(signal.SIGTERM, signal.default_int_handler), ""
     try:
         with suppress(KeyboardInterrupt):
-            why = _follow(assessment, wait, progress)
+            why = _follow(assessment, news)
     finally:
         signal.signal(signal.SIGTERM, before)
     with suppress(Refused):  # it has ended
@@ -203,21 +217,13 @@ def _follow_to_end(assessment: Assessment, by: str, wait: float, progress: "_Pro
         print(assessment.reason)
 
 
-def _follow(assessment: Assessment, wait: float, progress: "_Progress") -> str:
+def _follow(assessment: Assessment, news: "_News") -> str:
     """Prints the progress until the assessment ends, or returns why it is to be stopped."""
-    worked_at = served_at = monotonic()
+    served_at = monotonic()
     while True:
-        was = assessment.state
-        assessment.refresh_from_db(fields=["state", "reason"])
-        progress.print_news()
+        news.pass_on()
         if not assessment.active:
             return ""
-        if assessment.state != State.WAITING:
-            worked_at = monotonic()
-        elif was != State.WAITING:
-            assess_progress.print_wait(services.plan_of(assessment), assessment.reason)
-        elif monotonic() - worked_at >= wait:
-            return f"{assessment.reason} Stopped because the --wait time ran out."
         if _has_worker():
             served_at = monotonic()
         elif monotonic() - served_at >= MAX_ABSENCE:
@@ -231,33 +237,40 @@ def _has_worker() -> bool:
     return False
 
 
-class _Progress:
-    """Prints the start and the outcome of each run once."""
+class _News:
+    """Passes what the dashboard has stored of an assessment to the follower, each part once."""
 
-    def __init__(self, assessment: Assessment, verbose: bool, live: live_progress.LiveProgress) -> None:
-        self._live = live
-        self._assessment, self._plan, self._verbose = assessment, Plan.from_dict(assessment.plan), verbose
+    def __init__(self, assessment: Assessment, follower: assess_progress.Follower, max_wait: float) -> None:
+        self._assessment, self._follower, self._max_wait = assessment, follower, max_wait
+        self._plan, self._is_waiting = Plan.from_dict(assessment.plan), False
         self._ended = set(assessment.attempts.filter(read=True).values_list("run", flat=True))
-        self._begun = set(self._ended)
+        self._last_events: dict[int, int] = {}  # by each run that has begun, the number of its last event
 
-    def print_news(self) -> None:
-        attempts = self._assessment.attempts.exclude(run__in=self._ended)
-        for run, key, is_read in attempts.values_list("run", "step", "read"):
-            if run in self._begun and not is_read:
-                self._follow_run()
-                continue
-            step, tries = self._plan.step(key), course.tries_of(self._assessment)
-            if run not in self._begun:
-                earlier = [one for one in tries if int(one.run) < run]
-                assess_progress.print_start(self._plan, earlier, step, f"run {run}", verbose=self._verbose)
-                self._live.before_run(earlier, is_waiting=self._assessment.state == State.WAITING)
-                self._begun.add(run)
-            for one in (one for one in tries if is_read and int(one.run) == run):
-                assess_progress.print_outcome(step, one, verbose=self._verbose)
-                self._live.after_run([each for each in tries if int(each.run) <= run])
-                self._ended.add(run)
+    def pass_on(self) -> None:
+        assessment = self._assessment
+        assessment.refresh_from_db(fields=["state", "reason"])
+        attempts = assessment.attempts.exclude(run__in=self._ended).select_related("run__target")
+        for attempt in attempts.defer("run__result"):
+            self._pass_on_run(attempt)
+        was_waiting, self._is_waiting = self._is_waiting, assessment.state == State.WAITING
+        if self._is_waiting and not was_waiting:
+            plan, tries = services.plan_of(assessment), course.tries_of(assessment)
+            self._follower.begin_wait(plan, tries, assessment.reason, self._max_wait)
 
-    def _follow_run(self) -> None:
-        run = services.current_run(self._assessment)
-        if run and (event := _page.activity.latest_event(run)):
-            self._live.follow(event["kind"], _page.activity.labels(run).in_data(event["data"]))
+    def _pass_on_run(self, attempt: Attempt) -> None:
+        step, run = self._plan.step(attempt.step), attempt.run
+        if run.pk not in self._last_events:
+            is_running = self._assessment.state == State.RUNNING and not run.done
+            reason = self._assessment.reason if is_running else ""
+            is_waiting = self._is_waiting and step.key == CHECK
+            self._follower.begin_run(step, self._tries_up_to(run.pk - 1), reason, is_waiting=is_waiting)
+        last = self._last_events.setdefault(run.pk, 0)
+        if events := [Event(**each) for each in run.shown_events(n__gt=last, kind__in=FOLLOWED)]:
+            self._follower.follow_events(step, _page.activity.labels(run), events)
+            self._last_events[run.pk] = events[-1].n
+        if attempt.read:
+            self._follower.end_run(step, self._tries_up_to(run.pk))
+            self._ended.add(run.pk)
+
+    def _tries_up_to(self, run: int) -> list[Try]:
+        return [tried for tried in course.tries_of(self._assessment) if int(tried.run) <= run]

@@ -1,9 +1,18 @@
 """The arguments of `assess`. Other commands start without the rest of it."""
 
+from argparse import ArgumentTypeError
 from pathlib import Path
 from typing import Any
 
 from engine.runtime.terminal import kubernetes_options, ssh_option
+
+MAX_VERSION = 100  # characters
+
+
+def _version(text: str) -> str:
+    if len(text := text.strip()) > MAX_VERSION or not text.isprintable():
+        raise ArgumentTypeError(f"Enter one line of at most {MAX_VERSION} characters.")
+    return text
 
 
 def add_arguments(parser: Any) -> None:
@@ -44,6 +53,14 @@ def add_arguments(parser: Any) -> None:
         default="",
         metavar="NAME",
         help="give the test data the replication settings of this topic, stream, queue or index",
+    )
+    add(
+        "--version",
+        dest="target_version",
+        type=_version,
+        default="",
+        metavar="VERSION",
+        help="the version of the application under test, which the dashboard shows with the results",
     )
     add("--json", type=Path, metavar="OUT", help="write the findings and the matrix to this file")
     add("--junit", type=Path, metavar="OUT", help="write them as JUnit XML")

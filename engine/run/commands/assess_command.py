@@ -5,10 +5,10 @@ import shlex
 import signal
 import sys
 import time
-from collections.abc import Sequence
 from contextlib import closing, suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import cache, partial
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +20,7 @@ from engine.assessment.commands import changes, live_progress, sarif, verificati
 from engine.assessment.plan_parts import CHECK, FINDINGS, Known
 from engine.assessment.plans import data_loss, planning
 from engine.assessment.plans.plan_scope import Scope
-from engine.assessment.progress import course
+from engine.assessment.progress import course, loop
 from engine.assessment.progress.course_record import Record
 from engine.assessment.reports import baseline, formats, reporting
 from engine.assessment.result import Finding, Report
@@ -31,21 +31,14 @@ from engine.host.process_tracking import host_snapshot
 from engine.inspection import access
 from engine.inspection.dependencies import call_learning, call_traffic
 from engine.judge.result import Result, not_started
-from engine.records.events import Event
+from engine.records.causes import aborts
 from engine.records.verdict import Verdict
 from engine.run.commands import _assess_url
 from engine.run.commands._assess_url import confirm as confirm
 from engine.run.commands.assess_aborts import refuse_unknown_journeys
 from engine.run.commands.assess_arguments import add_arguments as add_arguments
 from engine.run.commands.assess_file import Described, Journal, prepared, start_commands
-from engine.run.commands.assess_progress import (
-    print_outcome,
-    print_short_plan,
-    print_start,
-    print_wait,
-    printing_faults,
-)
-from engine.run.commands.assess_progress import print_plan as print_plan
+from engine.run.commands.assess_progress import Follower, print_plan, print_short_plan
 from engine.run.commands.run_command import perform, service_of
 from engine.runtime import extras, terminal
 from engine.runtime.terminal import status as status_line
@@ -53,7 +46,6 @@ from engine.target import urls
 from engine.target.progress_labels import NodeLabels
 from engine.undo.restarts import exited_nodes
 
-CHECK_PAUSE = 5.0  # seconds between two checks of a broken application
 FINISHED = (
     "note: Nothing is left to resume, so this is the earlier result. Leave out --resume to assess again."
 )
@@ -74,10 +66,10 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
         name: getattr(arguments, name, getattr(options, name))
         for name in ("allow_data_loss", "like", "locks")
     }
-    if arguments.resume and (arguments.dry_run or options != Options()):
+    if arguments.resume and (arguments.dry_run or arguments.target_version or options != Options()):
         why = (
             "This option continues the earlier plan unchanged. "
-            "Leave out --dry-run, --only, --quick, --tipping-point and --restart."
+            "Leave out --dry-run, --only, --quick, --tipping-point, --restart and --version."
         )
         raise BadInput([Problem("--resume", why)])
     if getattr(arguments, "verify", None) and (
@@ -93,6 +85,7 @@ def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
         fail_on=arguments.fail_on or fail_on,
         known=_known(arguments, options),
         budget=_budget(arguments),
+        stateless=tuple(arguments.stateless),
         has_baseline=bool(getattr(arguments, "baseline", None)),
         failover_command=failover_command.read(
             getattr(arguments, "failover_command", ""), "--failover-command"
@@ -172,6 +165,7 @@ def print_ending(arguments: Any, *, is_done: bool) -> None:
     """Says how to go on, or how to see the rest without another run."""
     if not is_done:
         given = [flag for flag in _OF_PLAN if getattr(arguments, flag[2:].replace("-", "_"), None)]
+        given += ["--version"] if arguments.target_version else []
         without = f", and leave out {text.join(given)}" if given else ""
         print(f"The assessment is not finished. Add --resume to continue it{without}.", file=sys.stderr)
     elif not arguments.verbose:
@@ -214,7 +208,7 @@ def assess(arguments: Any) -> int:
         else None
     )
     described = Described.of_document(document, {}) if document else Described.read(file)
-    described = described.mark_stateless(arguments.stateless)
+    described = replace(described, services=data_loss.mark_stateless(described.services, arguments.stateless))
     if ssh and not url:
         described = replace(described, services=tuple(ssh.in_services(described.services)))
         ssh.refuse_unreached(described.entry)
@@ -238,10 +232,12 @@ def assess(arguments: Any) -> int:
         status_line.Status("Starting the services") as line,
         prepared(described.services, links_only=False),
     ):
+        is_finished = False
         if arguments.resume:
             plan = journal.resume()
             refuse_unknown_journeys(described.file, plan)
-            if not course.next_action(plan, journal.tries).step:
+            if not (action := course.next_action(plan, journal.tries)).step:
+                is_finished = True
                 print(FINISHED, file=sys.stderr)
             else:
                 print(
@@ -260,10 +256,15 @@ def assess(arguments: Any) -> int:
                     confirm(plan, is_confirmed=arguments.yes)
                 files.write(file, document)
             journal.begin(plan)
-        is_checked = options.allow_data_loss or not arguments.resume
-        is_done, live = False, live_progress.LiveProgress(plan, line, old)
+        follower = Follower(plan, line, old, verbose=verbose)
+        keeper = _Keeper(plan, journal, described, state, follower, wait)
+        keeper.is_checked = options.allow_data_loss or not arguments.resume
+        if is_finished:  # not even a halt changes its result
+            keeper.enter_state("done", action.text)
         with suppress(KeyboardInterrupt):
-            is_done = _drive(plan, journal, described, state, wait, verbose, live, is_checked=is_checked)
+            while keeper.state in ("running", "waiting"):
+                time.sleep(loop.advance(keeper))  # while a person restarts a service
+        is_done = keeper.state == "done"
         line.begin("Finishing")
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
@@ -322,72 +323,75 @@ def _plan(described: Described, options: Options, *, is_dry: bool = False, write
     return planned(calls=calls) if any(call.over_socket or not call.is_listed for call in calls) else first()
 
 
-def _drive(
-    plan: Plan,
-    journal: Journal,
-    described: Described,
-    state: Path,
-    wait: float,
-    verbose: bool,
-    live: live_progress.LiveProgress,
-    *,
-    is_checked: bool = True,
-) -> bool:
-    """Whether the assessment came to its end. It stops with any run that is stopped, and after `wait` in vain.
+@dataclass
+class _Keeper(loop.Keeper):
+    """Keeps an assessment in its journal, and performs each run in this process."""
 
-    Unless the plan `is_checked`, it raises Refused before the first fault if existing data is at risk by now.
-    """
-    waiting_since, resumed_after = None, len(journal.tries)
-    while True:
-        action = course.next_action(plan, journal.tries, after_pause=len(journal.tries) == resumed_after)
-        if not action.step:
-            break
-        if halt := files.halted(state):
-            print(text.capitalize(str(halt)))
-            return False
-        if action.step.questions and not is_checked:  # no earlier, since a store may still be down
-            _refuse_new_risks(plan, journal.tries, described)
-            is_checked = True
-        elif not is_checked:
-            data_loss.refuse_unmarked(plan.entry, described.found().services, action.step)
-        live.before_run(journal.tries, is_waiting=action.kind == course.WAIT)
-        if action.kind != course.WAIT:
-            waiting_since = None
-            print_start(plan, journal.tries, action.step, action.text, verbose=verbose)
-        elif waiting_since is None:
-            waiting_since = time.monotonic()
-            why = f"{action.text} Waiting up to {text.limit(wait, 'duration')}."
-            print_wait(
-                plan, why, may_restart=course.restarts_might_help(plan, journal.tries, action.services)
-            )
-        elif time.monotonic() - waiting_since >= wait:
-            return False
-        else:
-            time.sleep(CHECK_PAUSE)  # a person is at work
+    plan: Plan
+    journal: Journal
+    described: Described
+    state_directory: Path
+    follower: Follower
+    max_wait: float
+    is_checked: bool = True  # whether the plan is known to put no existing data at risk without consent
+    state: loop.State = "running"
+    reason: str = ""
+    ends: list[tuple[Try, float]] = field(default_factory=list)  # this command's runs, with monotonic times
+
+    def read_position(self) -> loop.Position:
+        halt, now = files.halted(self.state_directory), time.monotonic()
+        if not self.ends:
+            return loop.Position(self.max_wait, halt, is_resumed=bool(self.journal.tries))
+        checks = list(takewhile(lambda end: end[0].step == CHECK, reversed(self.ends)))
+        ages, last = [now - ended for _, ended in reversed(checks)], self.journal.tries[-1]
+        return loop.Position(self.max_wait, halt, last.run, self._stop_reason(last), check_ages=ages)
+
+    def _stop_reason(self, tried: Try) -> str:
+        """The abort conditions of a saved experiment end only its own run."""
+        result = tried.result
+        is_own = self.plan.step(tried.step).is_experiment and aborts.is_by_condition(result.ending_reason)
+        if is_own or result.ending not in ("aborted", "halted"):
+            return ""
+        return result.ending_reason or result.ending
+
+    def waits_for_run(self) -> bool:
+        return False
+
+    def read_progress(self) -> tuple[Plan, list[Try]]:
+        return self.plan, self.journal.tries
+
+    def enter_state(self, state: loop.State, reason: str) -> None:
+        if state == "waiting" and self.state != "waiting":
+            self.follower.begin_wait(self.plan, self.journal.tries, reason, self.max_wait)
+        elif state in ("stopped", "done") and reason:
+            print(reason)
+        self.state, self.reason = state, reason
+
+    def start_run(self, step: Step) -> None:
+        if not self.is_checked:
+            self._refuse_new_risks(step)
+        self.follower.begin_run(step, self.journal.tries, self.reason, is_waiting=self.state == "waiting")
         if terminal.is_closed():
-            return False
+            self.state = "stopped"
+            return
         began = time.monotonic()
-        one = _run(action.step, described, state, verbose, live)
-        journal.add(replace(one, took=round(time.monotonic() - began, 1)))
-        if action.kind != course.WAIT:
-            print_outcome(action.step, one, verbose=verbose)
-        live.after_run(journal.tries)
-        if one.result.ending in ("aborted", "halted"):
-            return False
-    if action.text:
-        print(action.text)
-    return True
+        tried = _run(step, self.described, self.state_directory, self.follower)
+        self.journal.add(replace(tried, took=round(time.monotonic() - began, 1)))
+        self.ends.append((tried, time.monotonic()))
+        self.follower.end_run(step, self.journal.tries)
+
+    def _refuse_new_risks(self, step: Step) -> None:
+        """Checks the whole plan before its first fault. A store may be down until then, and give no evidence."""
+        services, record = self.described.found().services, Record(self.plan, self.journal.tries)
+        if step.questions:
+            open_steps = filter(None, map(record.open_part, self.plan.steps))
+            data_loss.refuse_resume(self.plan, open_steps, services, live=True)
+            self.is_checked = True
+        else:
+            data_loss.refuse_unmarked(self.plan.entry, services, step)
 
 
-def _refuse_new_risks(plan: Plan, tries: Sequence[Try], described: Described) -> None:
-    record = Record(plan, tries)
-    guard = data_loss.Guard(plan.entry, described.found().services, is_allowed=False, live=True)
-    guard.refuse_new_risks([*filter(None, map(record.open_part, plan.steps)), *plan.unasked_repairs])
-
-
-def _run(
-    step: Step, described: Described, state: Path, verbose: bool, live: live_progress.LiveProgress
-) -> Try:
+def _run(step: Step, described: Described, state: Path, follower: Follower) -> Try:
     """A step that is refused before it has a run, as for a missing node, counts as not started."""
     definition = described.experiment(step)
     if definition.exited == "start":
@@ -396,15 +400,7 @@ def _run(
     elif step.key == CHECK:  # it can't name a service whose selector finds nothing
         known = tuple(exited_nodes.with_known_nodes(state, service) for service in described.found().services)
         definition = replace(definition, targets=known)
-    print_faults = printing_faults(step, verbose=verbose)
-    labels = NodeLabels(described.services)
-
-    def listen(events: list[Event]) -> None:
-        events = labels.in_events(events)
-        print_faults([event for event in events if not live.is_repeat(event.kind, event.data)])
-        for event in events:
-            live.follow(event.kind, event.data)
-
+    listen = partial(follower.follow_events, step, NodeLabels(described.services))
     try:
         start_commands(described.services)
         result, directory = perform(definition, service_of(definition), state, listen)

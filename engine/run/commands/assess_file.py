@@ -98,15 +98,6 @@ class Described:
                 return service
         raise Refused(f"The file no longer describes {name}.", "Assess again without --resume.")
 
-    def mark_stateless(self, names: Sequence[str]) -> "Described":
-        """Returns a copy in which these services are stateless. Raises BadInput for an unknown name."""
-        known = [service.name for service in self.services]
-        if unknown := [name for name in names if name not in known]:
-            why = f"There is no service {unknown[0]}. The services are {join(known)}."
-            raise BadInput([Problem("--stateless", why)])
-        services = (replace(each, stateless=True) if each.name in names else each for each in self.services)
-        return replace(self, services=tuple(services))
-
     def found(self) -> "Described":
         """With the nodes that selectors find. The plan lists a service without any as not tested."""
         return replace(self, services=tuple(map(_with_nodes, self.services)))

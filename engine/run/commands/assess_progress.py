@@ -1,19 +1,61 @@
 """The plan of an assessment and its progress, for a terminal."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 
 from engine.assessment import Plan, Step, Try, wording
 from engine.assessment.commands import estimates
+from engine.assessment.commands.live_progress import LiveProgress
 from engine.assessment.plan_parts import CALLS, CHECK
 from engine.assessment.progress import course
 from engine.assessment.progress.course_record import Record
 from engine.assessment.progress.question_answers import answers, stays_broken
 from engine.assessment.questions import named
+from engine.assessment.result import Report
 from engine.faults.links import open_connections
 from engine.formats import text
 from engine.judge.result_parts.journey_result import UNAFFECTED
 from engine.records.events import Event
+from engine.runtime.terminal.status import Status
+from engine.target.progress_labels import NodeLabels
+
+
+class Follower:
+    """Prints the progress of an assessment, wherever its runs take place. `old` is the baseline."""
+
+    def __init__(self, plan: Plan, line: Status, old: Report | None, *, verbose: bool) -> None:
+        self._plan, self._live, self._verbose = plan, LiveProgress(plan, line, old), verbose
+        self._is_waiting = False
+
+    def begin_wait(self, plan: Plan, tries: Sequence[Try], reason: str, max_wait: float) -> None:
+        """`plan` has only the restarts that are allowed now."""
+        may_restart = course.restarts_might_help(plan, tries, course.next_action(plan, tries).services)
+        hint = " Add --restart to let chaosboard do that." if may_restart else ""
+        print(f"{reason} Waiting up to {text.limit(max_wait, 'duration')}.{hint}", flush=True)
+
+    def begin_run(self, step: Step, tries: Sequence[Try], reason: str, *, is_waiting: bool) -> None:
+        """The checks during a wait get no lines of their own."""
+        self._is_waiting = is_waiting
+        self._live.before_run(tries, is_waiting=is_waiting)
+        if not is_waiting:
+            print_start(self._plan, tries, step, reason, verbose=self._verbose)
+
+    def follow_events(self, step: Step, labels: NodeLabels, events: list[Event]) -> None:
+        """Prints warnings and exits, and with `verbose` each fault of the step as it begins."""
+        for event in labels.in_events(events):
+            is_new = not self._live.is_repeat(event.kind, event.data)
+            if self._verbose and event.kind == "fault" and event.data["state"] == "injecting":
+                question = step.question(event.data["id"]) or "restart"
+                print(f"{event.at:>8.1f} s  {question}: {event.data['line']}", flush=True)
+            elif is_new and event.kind == "note" and _is_worth_a_line(event, step):
+                print(f"{event.at:>8.1f} s  {event.data['text']}", flush=True)
+            self._live.follow(event.kind, event.data)
+
+    def end_run(self, step: Step, tries: Sequence[Try]) -> None:
+        """The last of `tries` is the run that has ended."""
+        if not self._is_waiting:
+            print_outcome(step, tries[-1], verbose=self._verbose)
+        self._live.after_run(tries)
 
 
 def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
@@ -104,27 +146,6 @@ def _number(plan: Plan, tries: Sequence[Try], step: Step, *, is_listed: bool) ->
         return ""
     begun = {step.whole, *(earlier.whole for earlier, _ in Record(plan, tries).runs)}.intersection(wholes)
     return f"[{wholes.index(step.whole) + 1 if is_listed else len(begun)}/{len(wholes)}] "
-
-
-def print_wait(plan: Plan, why: str, *, may_restart: bool = True) -> None:
-    print(
-        f"{why} Add --restart to let chaosboard do that." if may_restart and not plan.restarts else why,
-        flush=True,
-    )
-
-
-def printing_faults(step: Step, *, verbose: bool = True) -> Callable[[list[Event]], None]:
-    """A listener that prints warnings and exits, and with `verbose` each fault of the step as it begins."""
-
-    def emit(events: list[Event]) -> None:
-        for event in events:
-            if verbose and event.kind == "fault" and event.data["state"] == "injecting":
-                question = step.question(event.data["id"]) or "restart"
-                print(f"{event.at:>8.1f} s  {question}: {event.data['line']}", flush=True)
-            elif event.kind == "note" and _is_worth_a_line(event, step):
-                print(f"{event.at:>8.1f} s  {event.data['text']}", flush=True)
-
-    return emit
 
 
 def _is_worth_a_line(note: Event, step: Step) -> bool:

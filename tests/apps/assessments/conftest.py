@@ -25,7 +25,7 @@ def shop(db: None, monkeypatch: pytest.MonkeyPatch) -> Target:
 @pytest.fixture(autouse=True)
 def _no_check_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
     """A test that stalls must not see the next check of a broken application."""
-    monkeypatch.setattr("apps.assessments.course.FIRST_PAUSE", timedelta(minutes=10))
+    monkeypatch.setattr("engine.assessment.progress.loop.FIRST_PAUSE", 600.0)
 
 
 def client_of(user: User) -> Client:

@@ -174,6 +174,7 @@ def test_it_does_not_wait_for_ever(shop: Target) -> None:
     assessment = perform(services.begin(shop, DOWN, by="ada"), BROKEN)
     let_pass(minutes=31)
     services.tick()
+    end(current(assessment), refused())
     assert state_of(assessment)[0] == "stopped"
     assert "Restart shop. Stopped after 30" in assessment.reason
 

@@ -1,11 +1,13 @@
 """Marking a service as stateless on the plan's page, and what stored plans do without the mark."""
 
 import pytest
+from django.core.management import call_command
 
 from apps.assessments import course, services
 from apps.assessments.models import Assessment
 from apps.audit.models import Entry
 from apps.targets.models import Target
+from chaosboard.management.commands import assess
 from engine.assessment import Options
 from tests.apps.assessments.conftest import client_of
 from tests.apps.assessments.test_data_loss import ends_db
@@ -60,3 +62,20 @@ def test_a_running_assessment_stops_before_a_step_that_lacks_its_mark(shop, memo
     admin_client.post(address, {"confirmed": "yes"})
     course.tick()
     assert assessment.attempts.filter(step="db#restart").exists()
+
+
+def test_the_command_marks_a_service_for_one_assessment_of_one_version(shop, memo, monkeypatch, capsys):
+    def work(_):
+        run = services.current_run(assessment := Assessment.objects.get())
+        run.events.create(
+            n=1, at=2.0, kind="note", data={"level": "warn", "text": "This host is overloaded."}
+        )
+        perform(assessment, {}, 1)
+
+    monkeypatch.setattr(assess, "_has_worker", lambda: True)
+    monkeypatch.setattr(assess, "sleep", work)
+    call_command("assess", "shop", "--only", "db#restart", "--stateless", "db", "--version", "1.4.2")
+    attempt = Assessment.objects.get(verdict="held").attempts.get()
+    assert (attempt.step, attempt.run.target_version) == ("db#restart", "1.4.2")
+    assert not Target.objects.get(name="db").stateless
+    assert "     2.0 s  This host is overloaded." in capsys.readouterr().out

@@ -3,16 +3,17 @@
 `decision.find_risk` is the only place that decides. Whatever could not be checked counts as a risk.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from engine.assessment.plan_parts import NotTested, Step
+from engine.assessment.plan_parts import NotTested, Plan, Step
 from engine.assessment.plans.data_loss.decision import Risk, find_risk, is_store
-from engine.errors import Refused
+from engine.errors import BadInput, Problem, Refused
+from engine.formats.text import join
 from engine.host.process_tracking import host_snapshot
 from engine.target import WORKER, Target
 
-__all__ = ["ALLOW", "Guard", "NeedsConsent", "is_store", "refuse_unmarked"]
+__all__ = ["ALLOW", "Guard", "NeedsConsent", "is_store", "mark_stateless", "refuse_resume", "refuse_unmarked"]
 
 ALLOW = "allow-data-loss"  # the `action` of a question that was left out
 DEMOTION = {"pause": {"nodes": "leader"}}  # risks the same data as a leader that has lost its coordinator
@@ -82,6 +83,22 @@ class Guard:
                     service, is_own = self._services[name], name in self._application
                     if risk := find_risk(service, question, hit, is_application=is_own, live=self._live):
                         yield question, risk
+
+
+def mark_stateless(services: Sequence[Target], names: Collection[str]) -> tuple[Target, ...]:
+    """Returns the services, of which those with these names are stateless. Raises BadInput for an unknown name."""
+    known = [service.name for service in services]
+    if unknown := [name for name in names if name not in known]:
+        why = f"There is no service {unknown[0]}. The services are {join(known)}."
+        raise BadInput([Problem("--stateless", why)])
+    return tuple(replace(each, stateless=True) if each.name in names else each for each in services)
+
+
+def refuse_resume(plan: Plan, open_steps: Iterable[Step], services: Iterable[Target], *, live: bool) -> None:
+    """Raises NeedsConsent if an open step or a repair of a stored plan would now put existing data at risk."""
+    planned = [step for step in open_steps if not step.is_experiment]  # a user has chosen those
+    guard = Guard(plan.entry, services, is_allowed=False, live=live)
+    guard.refuse_new_risks([*planned, *plan.unasked_repairs])
 
 
 def refuse_unmarked(entry: str, services: Iterable[Target], step: Step) -> None:
