@@ -21,7 +21,7 @@ MORE = {"targets:detail": 10}
 MORE["assessments:plan"] = 7
 MORE |= {"experiments:detail": 11, "experiments:edit": 4}  # the present names of the services, and its lists
 MORE["assessments:detail"] = 1  # its links
-MORE |= {"targets:delete": 9, "targets:edit": 12}  # each kind of row that can depend on a service
+MORE |= {"targets:delete": 10, "targets:edit": 13}  # each kind of row that can depend on a service
 WITH_APPLICATION = (
     "targets:detail",
     "experiments:detail",

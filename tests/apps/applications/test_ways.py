@@ -137,3 +137,12 @@ def test_the_other_pages_lead_to_the_application(test_list, shop, admin_client):
     assert page_of(shop) in {hit.address for hit in search("shop", edits=False)}
     question = text(admin_client.get(f"/services/{Target.objects.get(name='cache').pk}/delete/"), "#uses")
     assert "Application shop has the test “cache is down" in question
+
+
+@pytest.mark.parametrize(("control", "page"), [("memory", "/applications/{}/"), ("", "/services/{}/assess/")])
+def test_a_new_cluster_asks_for_access_only_if_it_needs_it(db, admin_client, monkeypatch, control, page):
+    cluster = make_target(kind="redis", control=control, control_params={})
+    monkeypatch.setattr("engine.inspection.access.hosts.processes.is_this_host", lambda _: False)
+    monkeypatch.setattr("apps.dashboard.setup_stores.add_cluster", lambda *_: (cluster, []))
+    answer = admin_client.post("/services/address/add/", {"url": "redis://127.0.0.1:9100"})
+    assert answer.url == page.format(cluster.pk)
