@@ -43,6 +43,8 @@ class Row:
         """Why it can't run now, or ""."""
         if self.test.needs_consent:
             return "It now kills or changes more than when it was added. Review it below."
+        if self.test.is_foreign:
+            return "Only its team can run it."
         return str(self.test.experiment.problem if self.test.experiment else self.test.problem)
 
     @property

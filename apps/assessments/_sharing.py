@@ -18,7 +18,7 @@ TABLE: Table = {
     result.ResultOfTest: Fields(
         "service dependency question title verdict run findings is_answered recovery_time has_recovered lost "
         "written",
-        signed_in="text",
+        signed_in="text link",
     ),
     result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),
     result.Finding: Fields(

@@ -6,7 +6,9 @@ from typing import NamedTuple
 
 from django.db.models import Exists, OuterRef, QuerySet, Subquery
 from django.db.models.functions import Coalesce
+from django.urls import reverse
 
+from apps import links
 from apps.assessments import course, findings, veiled
 from apps.assessments.finding_states import outcomes
 from apps.assessments.models import Assessment, Finding, FindingEvent
@@ -15,7 +17,7 @@ from apps.targets.models import Target
 from engine.assessment import Plan, Step
 from engine.assessment.progress.course import OPEN
 from engine.assessment.result import Finding as Found
-from engine.assessment.result import Report
+from engine.assessment.result import Report, ResultOfTest
 from engine.assessment.signs.reading import may_be_same
 
 
@@ -93,13 +95,26 @@ def report_with_resolutions(assessment: Assessment) -> Report:
             replace(row.shown, resolution=row.resolution) for row in assessment.closed_findings.all()
         ),
     )
+    if report.is_list:
+        report = replace(report, tests=tuple(map(_with_link, report.tests)))
     return Report.from_dict(veiled.public_report(report.to_dict())) if assessment.is_public else report
+
+
+def _with_link(test: ResultOfTest) -> ResultOfTest:
+    return replace(test, link=links.absolute(reverse("runs:report", args=[test.run]))) if test.run else test
 
 
 def latest(target: Target) -> Assessment | None:
     """The newest one that is no repeat of a finding."""
     newest: Assessment | None = Assessment.objects.filter(target=target, finding=None).first()
     return newest
+
+
+def active_of(target: Target) -> Assessment | None:
+    """Returns the assessment that keeps another one of this service from starting."""
+    rows = Assessment.objects.filter(target=target, finding=None, state__in=Assessment.ACTIVE)
+    active: Assessment | None = rows.defer("plan", "report").first()
+    return active
 
 
 def open_findings() -> QuerySet[Finding]:

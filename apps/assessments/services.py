@@ -17,6 +17,7 @@ from apps.assessments.page import open_steps, remaining_steps, time_left
 from apps.assessments.planning import Planned
 from apps.assessments.queries import (
     StepState,
+    active_of,
     arrows,
     current_run,
     findings_of,
@@ -45,6 +46,7 @@ from engine.host.process_tracking import host_snapshot
 __all__ = [
     "StepState",
     "accept",
+    "active_of",
     "arrows",
     "begin",
     "current_run",

@@ -7,17 +7,17 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from apps.accounts.visibility import is_limited, once
+from apps.accounts.visibility import all_that_is_seen, is_limited, once
 from apps.assessments import _private, _sharing
 from apps.runs.access import call_names
 from apps.runs.models import Run
 from apps.runs.visibility.involved import Involved
 from apps.runs.visibility.public import PublicVeil
-from apps.runs.visibility.veil import Veil
+from apps.runs.visibility.veil import LEFT_OUT, Veil
 from apps.targets import hidden
 from apps.targets.fields import Reader
 from engine import faults
-from engine.assessment.plan_parts import Options, Plan
+from engine.assessment.plan_parts import CALLS, EXPERIMENT, Options, Plan
 from engine.assessment.result import Finding, Report
 from engine.errors import EngineError, Refused
 from engine.formats.json_object import Json
@@ -57,11 +57,38 @@ def plan(row: Any, stored: Json) -> Any:
 
 def report(row: Any, stored: Json) -> Any:
     """For `per_reader`."""
-    shown = column(
-        row, _private.of_report(stored, _visible_services(row), sees_all=not veil_of(row)) | {"calls": []}
-    )
+    shown = _private.of_report(stored, _visible_services(row), sees_all=not veil_of(row))
+    if shown.get("tests") and (veil_of(row) or hidden.known().hidden):
+        shown["tests"] = [
+            test | {"text": _text_of_test(test, shown, veil_of(row))} for test in shown["tests"]
+        ]
+    shown = column(row, shown | {"calls": []})
     shown = listed(Report, shown | {"calls": veil_of(row).calls(stored.get("calls", ()))}, veil_of(row))
     return public_report(shown) if row.is_public else _private.with_cleanup_texts(shown)
+
+
+def _text_of_test(test: Json, shown: Json, veil: Veil) -> str:
+    """A test repeats the text of a finding, of a run or of a reason. The reader gets what they see of that."""
+    if test["findings"]:
+        return next(
+            (str(each["text"]) for each in shown["findings"] if each["key"] == test["findings"][0]), ""
+        )
+    if test["question"] == EXPERIMENT and test["run"]:
+        keys = tuple(
+            int(each["run"]) for each in shown["tests"] if each["question"] == EXPERIMENT and each["run"]
+        )
+        return once((_headlines_of, keys), lambda: _headlines_of(keys)).get(int(test["run"]), "")
+    if not (veil and test["text"]):
+        return str(test["text"])
+    if test["question"] == EXPERIMENT and test["service"] in veil.names:
+        return f"{LEFT_OUT}."
+    return _private.UNTRIED if test["question"] == CALLS else str(_shown(test["text"], veil, "reason"))
+
+
+def _headlines_of(keys: Sequence[int]) -> dict[int, str]:
+    with all_that_is_seen():
+        runs = Run.objects.defer("result", "target_document").filter(pk__in=keys)
+        return {run.pk: run.headline for run in runs}
 
 
 def public_report(stored: Json) -> Json:
@@ -145,9 +172,18 @@ def _shown(value: Any, veil: Veil, key: str = "") -> Any:
         return {veil.text(name): veil.text(other) for name, other in value.items()}
     if isinstance(value, dict) and key == "services" and value["name"] in veil.names:
         value = {"name": value["name"], "kind": "", "nodes": 0}
+    if isinstance(value, dict) and value.get("question") == EXPERIMENT and "remedy" in value:
+        value = _skipped_experiment(value, veil)
     if isinstance(value, dict) and value.get("library") and "fix" in value:
         # The fix for a library names no service: its `redis` is code.
         return {name: item if name == "fix" else _shown(item, veil, name) for name, item in value.items()}
     if isinstance(value, dict):
         return {name: _shown(item, veil, name) for name, item in value.items()}
     return value
+
+
+def _skipped_experiment(gap: Json, veil: Veil) -> Json:
+    """Why a saved experiment can't run may quote its document, which only its team sees."""
+    name = {"experiment": veil.text(gap["experiment"])} if "experiment" in gap else {}
+    is_withheld = veil.is_anonymous or gap["service"] in veil.names
+    return gap | name | ({"reason": f"{LEFT_OUT}.", "remedy": ""} if is_withheld else {})

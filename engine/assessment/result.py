@@ -407,6 +407,7 @@ class ResultOfTest(JsonObject):
     has_recovered: Annotated[bool, "false if the application was still broken when the run ended"] = True
     lost: Annotated[int | None, "acknowledged writes; null if they were not checked"] = None
     written: Annotated[int, "acknowledged writes whose loss would show"] = 0
+    link: Annotated[str, "in the dashboard's export of a list: the page of its run"] = ""
 
     @property
     def place(self) -> Place:

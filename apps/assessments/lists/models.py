@@ -102,8 +102,17 @@ class ListedTest(models.Model):
     @property
     def title(self) -> str:
         if self.experiment:
-            return str(self.experiment.name)
+            return (
+                f"An experiment of {shown_name(self.subject)}"
+                if self.is_foreign
+                else str(self.experiment.name)
+            )
         return selection.title_of(self.pattern, shown_name(self.service), shown_name(self.dependency))
+
+    @property
+    def is_foreign(self) -> bool:
+        """Whether it is an experiment that the reader may not see."""
+        return self.experiment is not None and self.experiment.target_id not in hidden.known().seen
 
     @property
     def subject(self) -> Target | None:

@@ -48,7 +48,8 @@ def prepare(test_list: ListOfTests, by: By, chosen: Sequence[int] | None = None)
         agreed = {token for test in questions for token in test.agreed}
         plan = agreed_kills.limited(planned, agreed, AGREE).plan
         plan = selection.narrowed(plan, list(map(proposals.place_of, questions)), steps, skipped)
-        return Planned(plan, _with_services(planned.involved, keys), planned.operator)
+        involved = [_with_experiments(service, tests) for service in _with_services(planned.involved, keys)]
+        return Planned(plan, involved, planned.operator)
 
 
 def start(
@@ -126,3 +127,11 @@ def _with_services(involved: Sequence[Involved], keys: set[int | None]) -> list[
     """Adds the services of tests that the application's plan does not name."""
     missing = Target.objects.filter(pk__in=keys - {service["key"] for service in involved})
     return [*involved, *(service for row in missing for service in of_services([row.name]))]
+
+
+def _with_experiments(service: Involved, tests: Sequence[ListedTest]) -> Involved:
+    """Adds the names of the service's experiments, which only its team may read."""
+    own = [
+        test.experiment for test in tests if test.experiment and test.experiment.target_id == service["key"]
+    ]
+    return {**service, "experiments": [experiment.name for experiment in own]} if own else service

@@ -10,6 +10,7 @@ from apps.reports.files import pdf
 from engine.assessment import wording
 
 PAGES = 2
+TESTS_PER_PAGE = 20  # the table of a list is never cut, and gets further pages
 SHEET = pdf.STATIC / "css" / "assessments.css"
 MAX_JOURNEYS = 5  # columns of the matrix
 # Findings with a chart, all findings, rows of the matrix and of what was not tested: the first that fits is taken.
@@ -38,6 +39,7 @@ def as_pdf(assessment: Assessment) -> bytes:
     report, cards, matrix = shown["report"], shown["cards"], shown["matrix"]
     shown["more_journeys"] = len(report.journeys[MAX_JOURNEYS:])
     worst = sorted(matrix, key=lambda row: -sum(tile.pill == "bad" for tile in row.tiles))
+    most_pages = PAGES + (round(len(report.tests) / TESTS_PER_PAGE) if report.is_list else 0)
     for charts, findings, rows, untested in SIZES:
         shown |= {
             "cards": [
@@ -49,7 +51,7 @@ def as_pdf(assessment: Assessment) -> bytes:
             "most_untested": untested,
         }
         document = pdf.laid_out("assessments/paper.html", shown, SHEET.read_text(encoding="utf-8"))
-        if len(document.pages) <= PAGES:
+        if len(document.pages) <= most_pages:
             break
     if traced := [call for call in report.calls if call.results]:  # an appendix, on pages of its own
         shown["traced"] = traced

@@ -31,6 +31,7 @@ class Involved(TypedDict):
     requests: list[str]
     journeys: NotRequired[list[str]]  # the names of those that are stored with it
     effects: NotRequired[list[str]]
+    experiments: NotRequired[list[str]]  # in the run of a list: the names of its saved ones
     former_names: NotRequired[list[str]]  # in a finding, whose sentences keep them
 
 

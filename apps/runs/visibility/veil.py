@@ -81,6 +81,8 @@ class Veil:
             words |= dict.fromkeys(nodes, f"a node of {self.names[service['name']]}")
             words |= dict.fromkeys(service.get("effects", ()), "recorded")
             words |= dict.fromkeys(service.get("former_names", ()), self.names[service["name"]])
+            for number, experiment in enumerate(service.get("experiments", ()), 1):
+                words[experiment] = f"experiment {number} of {self.names[service['name']]}"
             for journey in service.get("journeys", ()):  # a headline has its plural
                 words[journey] = f"a journey of {self.names[service['name']]}"
                 words[f"{journey}s"] = f"passes of {self.names[service['name']]}"

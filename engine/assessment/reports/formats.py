@@ -2,7 +2,7 @@
 
 import json
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from xml.etree import ElementTree as xml
 
@@ -12,8 +12,8 @@ from engine.assessment.cluster import words as store_words
 from engine.assessment.cluster.result import PASSED
 from engine.assessment.commands.sarif import sarif as sarif
 from engine.assessment.finding_evidence.excerpts import abridged, code_lines, fenced, heading, trace_link
-from engine.assessment.plan_parts import NotTested
-from engine.assessment.result import CLEAR, Cell, Finding, Report
+from engine.assessment.plan_parts import EXPERIMENT, NotTested
+from engine.assessment.result import CLEAR, Cell, Finding, Report, ResultOfTest
 from engine.assessment.wording import place
 from engine.formats import text as words
 from engine.judge.result_parts.journey_result import UNTESTED
@@ -80,9 +80,30 @@ def _explanation(finding: Finding) -> list[str]:
     )
 
 
+def _result_of(test: ResultOfTest, report: Report) -> str:
+    if test.run or test.verdict is not Verdict.UNKNOWN:
+        return words.shown(test.verdict)
+    return "Skipped" if report.state in ("", *_ENDED) else "Planned"
+
+
+def _run_of(test: ResultOfTest) -> str:
+    return test.link or (test.run and f"run {test.run}")
+
+
+def _test_lines(report: Report) -> list[str]:
+    """Returns one line for each test of a list."""
+    if not report.is_list:
+        return []
+    lines, width = ["Tests"], max((len(_result_of(test, report)) for test in report.tests), default=0)
+    for test in report.tests:
+        details = [] if test.verdict is Verdict.HELD else filter(None, [test.text, _run_of(test)])
+        lines.append(f"  {_result_of(test, report):<{width}}  {' · '.join([test.title, *details])}")
+    return lines
+
+
 def text(report: Report) -> str:
     """All of it, and then the verdict. The matrix is a list, since its cells are too wide for columns."""
-    lines = [*store_words.lines(report.store), *_conditions(report)]
+    lines = [*_test_lines(report), *store_words.lines(report.store), *_conditions(report)]
     lines += ["Matrix"] if report.matrix else []
     width = max(map(len, report.journeys), default=0)
     for service, dependency in report.columns:
@@ -110,7 +131,7 @@ def short_text(report: Report) -> str:
     explained = [finding for habit in worst for finding in habit]
     is_told = report.defects or (report.store and report.store.has_checked_data)
     clear = () if is_told else [each for each in report.kinds if each.state == CLEAR or each.only_with]
-    lines = [*store_words.lines(report.store), *_conditions(report)]
+    lines = [*_test_lines(report), *store_words.lines(report.store), *_conditions(report)]
     lines += [
         f"{state}: {names}" for state, names in _kinds(replace(report, kinds=tuple(clear)), reasons=False)
     ]
@@ -301,9 +322,10 @@ def markdown(report: Report) -> str:
     outcome = _UNFINISHED.get(report.state) or words.shown(report.verdict)
     whole = "\n".join(
         [
-            f"## Assessment of {plain(report.entry)}: {outcome}",
+            f"## {_subject(report)} of {plain(report.entry)}: {outcome}",
             "",
             " · ".join(filter(None, [report.headline, report.fixed_since])),
+            *table(["Test", "Result", "Details", "Run"], list(_test_rows(report))),
             *(line for condition in _conditions(report) for line in ("", plain(condition))),
             *section(_CLEANUP, left),
             *section("Failures", _failures(report)),
@@ -328,6 +350,21 @@ def markdown(report: Report) -> str:
         )
         whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
+
+
+def _subject(report: Report) -> str:
+    return "Tests" if report.is_list else "Assessment"
+
+
+def _test_rows(report: Report) -> Iterator[list[str]]:
+    for test in report.tests if report.is_list else ():
+        result, run = _result_of(test, report), plain(test.run)
+        yield [
+            plain(test.title),
+            f"**{result}**" if test.verdict is Verdict.VIOLATED else result,
+            with_code(test.text),
+            f"[{run}]({autolink(test.link)})" if test.link else run,
+        ]
 
 
 def _failures(report: Report) -> list[str]:
@@ -364,13 +401,7 @@ def _markdown_cell(cell: Cell | None, report: Report) -> str:
 
 
 def junit(report: Report) -> str:
-    """A finding is a failure, unless it is accepted, or the baseline or `fail_on` lets it pass. Then it is skipped, as is
-    what was not tested or is left behind.
-
-    Each closed finding passes, as does each tested call without a finding.
-    An incomplete assessment is an error, because it is no pass.
-    """
-    suite = xml.Element("testsuite", name=one_line(f"Assessment of {report.entry}"))
+    suite = xml.Element("testsuite", name=one_line(f"{_subject(report)} of {report.entry}"))
 
     def case(where: str, name: str, outcome: str, details: Sequence[str], kind: str = "") -> None:
         element = xml.SubElement(suite, "testcase", classname=one_line(where), name=one_line(name), time="0")
@@ -378,6 +409,41 @@ def junit(report: Report) -> str:
         inner = xml.SubElement(element, outcome, attributes | ({"type": kind} if kind else {}))
         inner.text = "\n".join(map(one_line, details))
 
+    (_add_tests if report.is_list else _add_findings)(report, case)
+    tags = {"tests": "testcase", "failures": "*/failure", "errors": "*/error", "skipped": "*/skipped"}
+    totals = {name: str(len(suite.findall(tag))) for name, tag in tags.items()}
+    suite.attrib |= totals
+    suites = xml.Element("testsuites", {"name": "chaosboard"} | totals)
+    suites.append(suite)
+    xml.indent(suites, " ")
+    return '<?xml version="1.0" encoding="UTF-8"?>\n' + xml.tostring(suites, "unicode") + "\n"
+
+
+def _add_tests(report: Report, case: Callable[..., None]) -> None:
+    """Adds one case for each test of a list. One that was inconclusive is an error, and one that did not run is skipped."""
+    for test in report.tests:
+        where = "experiments" if test.question == EXPERIMENT else place(test.service, test.dependency)
+        findings = [finding for finding in report.findings if finding.key in test.findings]
+        details = [test.text or _result_of(test, report)]
+        details += [f"Run: {test.link or test.run}"] if test.run else []
+        details += [line for each in findings for line in (f"{each.title} ({_state(each)})", *_details(each))]
+        if test.verdict is Verdict.VIOLATED:
+            case(where, test.title, "failure", details, test.verdict.value)
+        elif test.verdict is Verdict.HELD:
+            case(where, test.title, "system-out", details)
+        elif test.run:
+            case(where, test.title, "error", details, test.verdict.value)
+        else:
+            case(where, test.title, "skipped", details)
+
+
+def _add_findings(report: Report, case: Callable[..., None]) -> None:
+    """A finding is a failure, unless it is accepted, or the baseline or `fail_on` lets it pass. Then it is skipped, as is
+    what was not tested or is left behind.
+
+    Each closed finding passes, as does each tested call without a finding.
+    An incomplete assessment is an error, because it is no pass.
+    """
     for finding in (*report.findings, *(each for each in report.fixed if each.is_closed)):
         outcome = _junit_outcome(finding, report)
         kind = finding.kind if outcome == "failure" else ""
@@ -398,15 +464,9 @@ def junit(report: Report) -> str:
         case(report.entry, "assessment", "error", [report.headline], report.verdict.value)
     elif report.verdict is Verdict.HELD:
         case(report.entry, "assessment", "system-out", [report.headline])
-    elif suite.find("*/failure") is None:  # Accepting or fixing a finding does not change the verdict.
+    elif not any(_junit_outcome(finding, report) == "failure" for finding in report.findings):
+        # Accepting or fixing a finding does not change the verdict.
         case(report.entry, "assessment", "failure", [report.headline], report.verdict.value)
-    tags = {"tests": "testcase", "failures": "*/failure", "errors": "*/error", "skipped": "*/skipped"}
-    totals = {name: str(len(suite.findall(tag))) for name, tag in tags.items()}
-    suite.attrib |= totals
-    suites = xml.Element("testsuites", {"name": "chaosboard"} | totals)
-    suites.append(suite)
-    xml.indent(suites, " ")
-    return '<?xml version="1.0" encoding="UTF-8"?>\n' + xml.tostring(suites, "unicode") + "\n"
 
 
 def _junit_outcome(finding: Finding, report: Report) -> str:

@@ -1,14 +1,15 @@
 """A plan that is narrowed down to a list, its course, and the result of each test."""
 
 from dataclasses import replace
+from xml.etree import ElementTree as xml
 
 import pytest
 
-from engine.assessment import Try
+from engine.assessment import Try, wording
 from engine.assessment.lists import selection
 from engine.assessment.plan_parts import CHECK, DEFECTS, Place
 from engine.assessment.progress import course
-from engine.assessment.reports import baseline
+from engine.assessment.reports import baseline, formats
 from engine.assessment.reports.reporting import concluded, report
 from engine.experiment import Experiment
 from engine.judge.result import Result
@@ -128,3 +129,27 @@ def test_each_recorded_finding_belongs_to_a_test(name):
     failed = [test for test in found.tests if test.verdict is Verdict.VIOLATED]
     assert bool(failed) == bool(found.defects)
     assert all(test.run and test.text for test in failed)
+
+
+def test_the_exports_of_a_list_have_each_test_once():
+    plan = listed(DB_DOWN, CACHE_DOWN, Place("api", "gone", "slow"), experiments=("sale", "a | b"))
+    unclear = Result(ending="finished", headline="No data")
+    changes = {"api -> cache#down": Taken(failing=BOTH)}
+    _, found = drive(plan, {SALE: [unclear] * 3}, changes)
+    suites = xml.fromstring(formats.junit(found))
+    assert [(case.get("classname"), case.get("name"), case[0].tag) for case in suites.iter("testcase")] == [
+        (wording.place("api", "db"), "db is down for api", "system-out"),
+        (wording.place("api", "cache"), "cache is down for api", "failure"),
+        ("experiments", "sale", "error"),
+        ("experiments", "a | b", "system-out"),
+        (wording.place("api", "gone"), "gone is slow for api", "skipped"),
+    ]
+    assert [suites.get(name) for name in ("tests", "failures", "errors", "skipped")] == ["5", "1", "1", "1"]
+    assert found.findings[0].fix in suites.find("*/*/failure").text
+    for write in (formats.text, formats.short_text):
+        words = [line.split()[0] for line in write(found).splitlines()[:6]]
+        assert words == ["Tests", "Passed", "Failed", "Inconclusive", "Passed", "Skipped"]
+    lines = formats.markdown(found).splitlines()
+    assert (lines[0], lines[4]) == ("## Tests of shop: Failed", "| Test | Result | Details | Run |")
+    assert lines[9].startswith("| a \\| b | Passed |")
+    assert "| Test |" not in formats.markdown(replace(found, is_list=False))
