@@ -10,6 +10,7 @@ from engine.runtime import crash, terminal
 OF_BOARD = {
     "up": "start the dashboard",
     "demo": "start the dashboard, and test three sample systems",
+    "test": "run all tests of an application, as a pipeline does",
     "manage": "run a dashboard command; `manage help` lists them",
     "mcp": "serve MCP on standard input and output, for assistants",
 }
@@ -95,6 +96,11 @@ def _board(name: str, arguments: list[str]) -> int:
 
         manage(["chaosboard manage", *arguments])
         return 0
+    if name == "test":
+        crash.exit_inconclusive()
+        from chaosboard.management.pipeline.command import main as run_tests
+
+        return terminal.exit_status(run_tests(arguments))
     if name == "mcp":
         from chaosboard.mcp.__main__ import main as serve
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from django.core.management import BaseCommand, get_commands, load_command_class
 
 from chaosboard.command import OF_BOARD
+from chaosboard.management.pipeline.command import make_parser
 from chaosboard.supervisor.__main__ import parser_of
 from engine.__main__ import _parser
 from engine.formats.text import capitalize
@@ -47,7 +48,9 @@ def commands_in_words() -> str:
 def _of_board() -> Iterator[tuple[str, argparse.ArgumentParser]]:
     for name, about in OF_BOARD.items():
         parents = [parser_of(name)] if name in ("up", "demo") else []
+        parents += [make_parser()] if name == "test" else []
         parser = argparse.ArgumentParser(description=about, parents=parents, add_help=False)
+        parser.epilog = parents[0].epilog if name == "test" else None
         parser._actions = [action for action in parser._actions if action.dest != "demo"]
         yield name, parser
     common = {action.dest for action in BaseCommand().create_parser("", "")._actions}

@@ -70,6 +70,16 @@ def every() -> list[Application]:
     return sorted(found, key=lambda one: (one.name.casefold(), one.entry.environment.name))
 
 
+def search(text: str) -> list[Application]:
+    """Returns the applications whose name and environment contain all words of `text`."""
+    words = text.casefold().split()
+    return [
+        one
+        for one in every()
+        if all(word in f"{one.name} {one.entry.environment}".casefold() for word in words)
+    ]
+
+
 class _Map:
     def __init__(self) -> None:
         with all_that_is_seen():

@@ -21,13 +21,7 @@ MAX_FINDINGS = 100
 
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
-    q, found = paging.search_text(request.GET.get("q", "")), lookup.every()
-    words = q.casefold().split()
-    found = [
-        one
-        for one in found
-        if all(word in f"{one.name} {one.entry.environment}".casefold() for word in words)
-    ]
+    found = lookup.search(q := paging.search_text(request.GET.get("q", "")))
     listing = paging.Listing(Paginator(found, PAGE_SIZE).get_page(request.GET.get("page")), q, {})
     by_entry = states.of_applications(one.pk for one in listing.rows)
     rows = [

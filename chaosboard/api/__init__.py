@@ -16,6 +16,7 @@ from chaosboard.api import (
     _overview,
     active_faults,
     alerts,
+    applications,
     approvals,
     assessments,
     discovery,
@@ -55,6 +56,7 @@ api = Api(
     urls_namespace="api",
 )
 api.add_router("/overview", _overview.router, tags=["overview"])
+api.add_router("/applications", applications.router, tags=["applications"])
 api.add_router("/services", services.router, tags=["services"])
 api.add_router("/services", journeys.router, tags=["journeys"])
 api.add_router("/services", _node_metrics.router, tags=["services"])

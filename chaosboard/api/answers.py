@@ -40,6 +40,12 @@ def body(request: HttpRequest, *, large: bool = False, keys: Collection[str] = (
     return data
 
 
+def optional_body(request: HttpRequest, *, keys: Collection[str] = ()) -> Json:
+    """As `body`, but it may be empty. `curl -d` sends JSON as a form, whose keys must not be ignored."""
+    is_sent = request.POST if request.content_type == "multipart/form-data" else request.body
+    return body(request, keys=keys) if is_sent else {}
+
+
 def take_version(data: Json) -> int | None:
     """Removes the key of VERSION from a body, and returns its value. Raises BadInput."""
     version = data.pop("version", None)

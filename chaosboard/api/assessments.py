@@ -17,7 +17,7 @@ from apps.assessments.shared_links import create_link
 from apps.reports.services import take_back
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets.models import Target
-from chaosboard.api.answers import Listed, Page, body, request_schema, response_schema
+from chaosboard.api.answers import Listed, Page, body, optional_body, request_schema, response_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.lists import page_or_all
 from chaosboard.api.reports import DAYS, Link
@@ -25,7 +25,7 @@ from engine.assessment import Options, Plan, Step
 from engine.assessment.reports import baseline
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem
-from engine.formats.json_object import Json, schema
+from engine.formats.json_object import schema
 
 router = Router()
 OPTIONS = {name: part for name, part in schema(Options)["properties"].items() if name in KEYS}
@@ -60,6 +60,8 @@ class AssessmentSummary(Schema):
     steps_done: int
     finding: int | None = Field(alias="finding_id", description="the finding whose test it repeats")
     approval: int | None = Field(alias="approval_id")
+    is_list: bool = Field(description="whether it runs the tests of an application")
+    target_version: str = Field(description="the version under test, if it was named")
     trigger: str
     created_by: str
     created_at: datetime
@@ -90,6 +92,7 @@ class RemainingStep(Schema):
 
 class Assessment(AssessmentSummary):
     run: int | None = Field(description="the run that is queued or active")
+    run_state: str | None = Field(description="of that run: queued or running")
     progress: list[StepProgress]
     findings: list[int] = Field(description="the findings of its report, once it has ended or is waiting")
     new_findings: list[int] = Field(description="findings that were not open or accepted before")
@@ -111,6 +114,11 @@ class Assessment(AssessmentSummary):
     def resolve_run(row: Row) -> int | None:
         run = services.current_run(row)
         return run.pk if run else None
+
+    @staticmethod
+    def resolve_run_state(row: Row) -> str | None:
+        run = services.current_run(row)
+        return run.state if run else None
 
     @staticmethod
     def resolve_progress(row: Row) -> list[services.StepState]:
@@ -152,12 +160,6 @@ def started(row: Row) -> Status[Any]:
     return Status(202, row)
 
 
-def _asked(request: HttpRequest) -> Json:
-    # `curl -d` sends JSON as a form: its options must not be ignored
-    is_sent = request.POST if request.content_type == "multipart/form-data" else request.body
-    return body(request) if is_sent else {}
-
-
 def allows_data_loss(request: HttpRequest) -> bool:
     """Raises BadInput unless the option is absent, true or false."""
     asked = body(request) if request.content_type == "application/json" and request.body else {}
@@ -187,7 +189,7 @@ def preview(request: HttpRequest, pk: int, chosen: Query[Chosen]) -> Any:
 )
 def begin(request: HttpRequest, pk: int) -> Any:
     target, typed = get_object_or_404(Target, pk=pk), confirmation(request)
-    options = options_from({key: value for key, value in _asked(request).items() if key != "confirm"})
+    options = options_from({key: value for key, value in optional_body(request).items() if key != "confirm"})
     return started(services.begin(target, options, by=request.user, trigger="api", confirmation=typed))
 
 

@@ -62,7 +62,7 @@ OPERATES = {  # changes that operators make
         "incidents/700000/acknowledge", "incidents/700000/note",
         "approvals/700000/approve", "approvals/700000/refuse", "services/700000/assess", "assessments/700000/stop",
         "assessments/700000/resume", "assessments/700000/restart", "findings/700000/again", "findings/700000/verify",
-        "assessments/700000/continue",
+        "assessments/700000/continue", "applications/700000/propose", "applications/700000/run",
     )),
 }  # fmt: skip
 READS_BY_POST = {

@@ -133,7 +133,7 @@ def of_tools(user: Any, run: Run) -> Answers:
     """The last ones start a run and halt it."""
     version = run.version
     given = {"run": run.pk, "experiment": version.experiment_id, "page": "faults", "reason": "test"}
-    given |= {"service": run.target_id, "assessment": OWN, "finding": OWN}
+    given |= {"service": run.target_id, "application": run.target_id, "assessment": OWN, "finding": OWN}
     given["document"] = json.dumps(factories.document(name="by an assistant", faults=[]))
     headers = {"Authorization": f"Bearer {Token.make(user, 'assistant')[1]}", "Accept": "application/json"}
 

@@ -1,0 +1,1 @@
+"""`chaosboard test`, with which a pipeline runs all tests of an application."""
