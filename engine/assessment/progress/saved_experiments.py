@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 
 from engine.assessment.plan_parts import Plan, Step
+from engine.assessment.progress.course_record import MAX_FAILURES, MAX_RUNS
 from engine.judge.result import Result
 from engine.records.causes import aborts
 from engine.records.verdict import Verdict
 
-MAX_RUNS = 3  # of one experiment, if none comes to its end
 MAX_REFUSALS = 2  # runs that don't start. The application is checked between them.
 
 
@@ -18,8 +18,10 @@ def next_step(plan: Plan, runs: Sequence[tuple[Step, Result]]) -> Step | None:
 def is_open(step: Step, runs: Sequence[tuple[Step, Result]]) -> bool:
     """Returns whether the experiment must run, or run again because its worker died or a person stopped it."""
     results = [result for own, result in runs if own.key == step.key]
-    refusals = sum(not result.started and result.ending == "failed" for result in results)
-    return not any(map(has_ended_by_itself, results)) and len(results) < MAX_RUNS and refusals < MAX_REFUSALS
+    failures = [result for result in results if result.ending == "failed"]
+    refusals = sum(not result.started for result in failures)
+    has_runs_left = len(results) < MAX_RUNS and len(failures) < MAX_FAILURES and refusals < MAX_REFUSALS
+    return has_runs_left and not any(map(has_ended_by_itself, results))
 
 
 def has_ended_by_itself(result: Result) -> bool:

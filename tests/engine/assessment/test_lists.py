@@ -114,6 +114,11 @@ def test_an_experiment_is_repeated_only_if_it_was_interrupted(ending, reason, ru
     assert keys.count(SALE) == runs
 
 
+def test_an_experiment_is_not_given_up_for_three_stops():
+    keys, _ = drive(listed(), {SALE: [Result(ending="halted", ending_reason="Halted by ada")] * 3})
+    assert keys.count(SALE) == 4
+
+
 def test_an_experiment_that_never_starts_is_given_up():
     keys, found = drive(listed(), {SALE: [NOT_STARTED] * 5})
     assert keys == [SALE, CHECK, SALE, CHECK, NIGHT]
