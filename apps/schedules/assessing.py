@@ -96,8 +96,9 @@ def _duration_of(test_list: ListOfTests) -> float:
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_change(change: Change) -> None:
     """Gives a renamed or deleted service its new name in `only`, and in the names of schedules."""
-    for entry in Target.objects.filter(pk__in=Schedule.objects.values("test_list__entry")):
-        experiments.of_whole_list(entry, change.by)  # the map decides what an application is called
+    if entries := Target.objects.filter(pk__in=Schedule.objects.values("test_list__entry")):
+        for entry in entries.filter(pk__in=turns.services_in_turn_with([change.key])):
+            experiments.of_whole_list(entry, change.by)  # the map decides what an application is called
     if change.name == change.former_name:
         return
     names = {change.former_name: change.name or deleted.mark(change.former_name)}
@@ -192,6 +193,7 @@ def begin(schedule: Schedule, planned: Planned, by: By, trigger: str, confirmati
         planned = _beginning_with_untried(schedule, _consent.limited(schedule, planned))
     Schedule.objects.filter(pk=schedule.pk).update(duration=planned.plan.duration)
     if schedule.test_list:
+        experiments.of_whole_list(schedule.experiment.target, str(by))  # a new service may have renamed it
         return running.start(
             schedule.test_list, by=by, trigger=trigger, confirmation=confirmation, prepared=planned
         )

@@ -370,7 +370,7 @@ def _make_way(schedule: Schedule) -> None:
         replaced = assessing.make_way(schedule)
         others = [run for run in others if assessment_behind(run.trigger) not in replaced]
     own = [run for run in others if run.target_id == target.pk or run.target.team_id == target.team_id]
-    scheduled = [run for run in own if run.is_scheduled]
+    scheduled = [run for run in own if run.trigger.startswith(SCHEDULE)]
     if schedule.busy == Schedule.Busy.REPLACE and len(scheduled) == len(others):
         for run in others:
             abort(run, f"schedule {schedule.pk}")
