@@ -7,7 +7,7 @@ from pathlib import Path
 from engine import ROOT
 
 EXEMPT = (ROOT / ".ci" / "untyped").read_text().splitlines()[1:]
-NUMBER_EXEMPT = 311  # lower it with the list; never raise it
+NUMBER_EXEMPT = 310  # lower it with the list; never raise it
 
 
 def test_the_list_of_untyped_files_only_shrinks() -> None:

@@ -57,6 +57,7 @@ OPERATES = {  # changes that operators make
     "/runs/approvals/700000/refuse/", "/experiments/700000/search/stop/", "/services/700000/assess/",
     "/services/700000/assess/watch/", "/assessments/700000/continue/",
     "/assessments/700000/stop/", "/assessments/700000/resume/", "/assessments/700000/restart/", "/findings/700000/again/",
+    "/applications/700000/propose/", "/applications/700000/run/",
     *(API + call for call in (
         "experiments/700000/start", "runs/700000/abort", "halt", "resume", "alerts", "hurt/x/heal", "hurt/x/acknowledge",
         "incidents/700000/acknowledge", "incidents/700000/note",

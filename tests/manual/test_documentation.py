@@ -109,7 +109,16 @@ HASH = re.compile(r"(?<![\w./-])(?=[a-f]*\d)(?=\d*[a-f])(?:[\da-f]{7,12}|[\da-f]
     ("page", "files"),
     [
         ("tutorial", ["tutorial/shop.yaml"]),
-        ("ci", ["ci/github-assess.yml", "ci/github-sarif.yml", "ci/github.yml", "ci/gitlab.yml"]),
+        (
+            "ci",
+            [
+                "ci/github-test.yml",
+                "ci/github-assess.yml",
+                "ci/github-sarif.yml",
+                "ci/github.yml",
+                "ci/gitlab.yml",
+            ],
+        ),
     ],
 )
 def test_a_page_shows_the_example_files_as_they_are(page: str, files: list[str]) -> None:
