@@ -140,9 +140,9 @@ def _experiments() -> Iterator[GaugeMetricFamily]:
     conclusive = Figures.objects.filter(experiment=OuterRef("pk"), verdict__in=("held", "violated"))
     newest = Subquery(conclusive.order_by("-run_id").values("run")[:1])
     last = Experiment.objects.filter(archived=False).order_by().values_list(newest)
-    figures = Figures.objects.filter(pk__in=last).select_related("experiment", "target")
-    named = {(row.experiment.name, row.target.name): row for row in figures}
-    labels = ["experiment", "service"]
+    figures = Figures.objects.filter(pk__in=last).select_related("experiment", "target__environment")
+    named = {(row.experiment.name, row.target.name, row.target.environment.name): row for row in figures}
+    labels = ["experiment", "service", "environment"]
     passed = {name: float(row.verdict == "held") for name, row in named.items()}
     yield _gauge("experiment_passed", "Whether the last run passed.", labels, passed)
     begun = {name: row.at.timestamp() for name, row in named.items()}

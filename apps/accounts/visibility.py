@@ -85,6 +85,11 @@ def once(key: object, find: Callable[[], T]) -> T:
     return found
 
 
+def forget(key: object) -> None:
+    """Makes `once` find it again, after the request has changed it."""
+    current()._known.pop(key, None)
+
+
 def enter(sight: Sight) -> None:
     """From here on, the request sees no more than this."""
     _current.set(sight)

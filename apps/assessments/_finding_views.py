@@ -83,7 +83,7 @@ def finding(request: HttpRequest, pk: int) -> HttpResponse:
         "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
         "sides": sides,
         "situation": situations.SITUATIONS.get(situations.of(found)),
-        "command": traced.verify_command(row.target.name, row.key) if found.shown_by else "",
+        "command": traced.verify_command(row.target.label, row.key) if found.shown_by else "",
         "call_map": finding_list.call_path(row),
         "history": history,
         "runs": _visible([row.run_id, *(event.run_id for event in history)]),
@@ -120,7 +120,7 @@ def _data_at_risk(request: HttpRequest, row: Finding) -> HttpResponse | None:
     risks: list[risk.Risk] = []
     for version, target, may_lose_data in versions:
         risks += risk.risks_to_confirm(
-            outgoing.bound(version.to_engine()), target, may_lose_data=may_lose_data
+            outgoing.bound(version.to_engine(), target), target, may_lose_data=may_lose_data
         )
     return risk.ask(request, risks, row.get_absolute_url())
 

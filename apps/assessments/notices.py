@@ -108,10 +108,12 @@ def _notify(
     stored = {"reason": assessment.reason, "lines": lines}
     with as_team_of(assessment.target):
         visible = veiled.shown(stored, assessment.involved)
-    name = name_of_list(assessment.target) if assessment.is_list else None
+    entry = assessment.target
+    name = name_of_list(entry) if assessment.is_list else None
+    place = f" in {entry.environment}" if entry.label != entry.name else ""
     notify(
         severity,
-        f"{title}: {name or assessment.target.name}",
+        f"{title}: {name or entry.name}{place}",
         "\n".join(filter(None, [visible["reason"], *visible["lines"]])),
         target=assessment.target_id,
         path=assessment.get_absolute_url(),

@@ -16,7 +16,7 @@ from apps.targets import access, guard_rails, hidden
 from apps.targets.applications import objectives
 from apps.targets.models import Target
 from apps.targets.seen import seen_calls
-from apps.targets.services import complete, needed_by
+from apps.targets.services import all_named, complete, needed_by
 from engine.assessment import NotTested, Options, Plan, Step
 from engine.assessment.cluster import failover_command
 from engine.assessment.cluster import planning as of_store
@@ -70,7 +70,10 @@ def planned(
     scope.names += [end.name for call in calls for end in (call.caller, call.called) if end.row]
     plan_text = json.dumps(plan.to_dict(), ensure_ascii=False)
     named_in_plan = [name for name in scope.names if json.dumps(name, ensure_ascii=False) in plan_text]
-    return Planned(plan, of_services(list(dict.fromkeys([plan.entry, *named_in_plan]))), operator_of(by))
+    involved = of_services(
+        list(dict.fromkeys([plan.entry, *named_in_plan])), environment=target.environment.name
+    )
+    return Planned(plan, involved, operator_of(by))
 
 
 def problems_of_command(command: str, by: By) -> list[Problem]:
@@ -83,7 +86,7 @@ def refuse_new_risks(
 ) -> None:
     """Raises NeedsConsent if an open step of a stored plan would now put existing data at risk."""
     with visibility.everything():
-        rows = list(complete().filter(name__in={target.name, *(service.name for service in plan.services)}))
+        rows = all_named({target.name, *(service.name for service in plan.services)}, target.environment.name)
         services = data_loss.mark_stateless([row.to_engine() for row in rows], stateless)
     data_loss.refuse_resume(plan, open_steps, services, live=_are_reachable(rows))
 
@@ -92,7 +95,7 @@ def refuse_unmarked(entry: Target, step: Step, stateless: Collection[str]) -> No
     """Raises NeedsConsent if the step needs a service to be marked as stateless, and it is not marked now."""
     names = {fault.get("service", step.service) for fault in step.document["faults"]}
     with visibility.everything():
-        services = [row.to_engine() for row in complete().filter(name__in=names)]
+        services = [row.to_engine() for row in all_named(names, entry.environment.name)]
     marked = [service.name for service in services if service.name in stateless]
     data_loss.refuse_unmarked(entry.name, data_loss.mark_stateless(services, marked), step)
 
@@ -149,7 +152,7 @@ class _Scope:
             row.name: row.environment.max_duration for row in rows if row.environment.max_duration
         }
         is_store = of_store.is_store(services[self._entry.name])
-        max_lost_writes = objectives.of_service(self._entry.name).lost_writes if is_store else 0
+        max_lost_writes = objectives.of_service(self._entry).lost_writes if is_store else 0
 
         def allow(document: Json) -> None:
             self._refuse_forbidden_step(document)

@@ -97,7 +97,7 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
             context |= page.store_choices(target)
             offer = services.preview(target, steps.offering(options), by=request.user)
             context |= pages_plan.context(offer, steps.unselected(options))
-            unmarked = data_loss.find_unmarked(offer)
+            unmarked = data_loss.find_unmarked(offer, target)
             context["markable"] = [row for row in unmarked if request.user.has_perm("accounts.edit", row)]
     except EngineError as error:
         context["error"] = str(error)

@@ -32,6 +32,7 @@ from apps.targets import calls, discovery
 from apps.targets.applications import with_workers
 from apps.targets.dependencies import complete
 from apps.targets.models import Target
+from apps.targets.names import services_in
 from engine import credentials
 from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
 from engine.exchange.journeys import Paste, proposal
@@ -153,7 +154,8 @@ def _listed(paste: Paste) -> list[Json]:
 
 
 def _others(service: EngineTarget) -> list[EngineTarget]:
-    return [other.to_engine() for other in complete().exclude(name=service.name)]
+    others = services_in(service.environment, rows=complete().exclude(name=service.name))
+    return [other.to_engine() for other in others.values()]
 
 
 def _read(source: bytes, service: EngineTarget) -> Paste:

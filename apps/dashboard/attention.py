@@ -133,7 +133,7 @@ def _unreachable(left_out: Iterable[object] = ()) -> list[Item]:
         word = "degraded" if down[0].failing else "down"
         items.append(
             {
-                "text": f"{target.name}: {named} {word}: {down[0].answer}",
+                "text": f"{target.label}: {named} {word}: {down[0].answer}",
                 "note": f"Acknowledged by {by}" if by else "Its last check failed",
                 "url": incident.get_absolute_url()
                 if incident
@@ -149,7 +149,7 @@ def _certificates() -> list[Item]:
     now = timezone.now()
     return [
         {
-            "text": f"{target.name}: certificate {certificates.remaining(rows[0].ends_at, now)}",
+            "text": f"{target.label}: certificate {certificates.remaining(rows[0].ends_at, now)}",
             "note": join([certificates.place(row) for row in rows]),
             "url": reverse("targets:detail", args=[target.pk]),
             "tone": "bad" if rows[0].ends_at <= now else "warn",
@@ -163,7 +163,7 @@ def _unchecked_journeys() -> list[Item]:
     rows = Journey.objects.filter(failures=0, error__gt="", target__paused=False).select_related("target")
     return [
         {
-            "text": f"{row.target.name}: journey {row.name} is not checked: {row.error}",
+            "text": f"{row.target.label}: journey {row.name} is not checked: {row.error}",
             "note": "Login refused · next try" if row.next_login_at else "The journey was not sent",
             "at": row.next_login_at.isoformat() if row.next_login_at else "",
             "url": row.get_absolute_url(),
@@ -183,7 +183,7 @@ def _violated() -> list[Item]:
     return [
         {
             "text": run.headline or "Failed",
-            "note": f"{run.target.name} · {run.name} · run {run.pk}",
+            "note": f"{run.target.label} · {run.name} · run {run.pk}",
             "url": reverse("runs:report", args=[run.pk]),
             "tone": "bad",
         }

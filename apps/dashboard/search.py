@@ -117,7 +117,7 @@ def _services(q: str) -> Iterator[Hit]:
         matches = reduce(or_, (paging.matching(Target.objects.all(), each, *columns) for each in spellings))
         rows = rows.filter(pk__in=matches.values("pk"))
     for target in rows[:MAX_HITS]:
-        yield Hit("Service", target.name, reverse("targets:detail", args=[target.pk]), target.kind)
+        yield Hit("Service", target.label, reverse("targets:detail", args=[target.pk]), target.kind)
 
 
 def _applications(q: str) -> Iterator[Hit]:
@@ -128,13 +128,13 @@ def _applications(q: str) -> Iterator[Hit]:
 
 def _journeys(q: str) -> Iterator[Hit]:
     for journey in paging.matching(Journey.objects.select_related("target"), q, "name")[:MAX_HITS]:
-        yield Hit("Journey", journey.name, journey.get_absolute_url(), journey.target.name)
+        yield Hit("Journey", journey.name, journey.get_absolute_url(), journey.target.label)
 
 
 def _experiments(q: str) -> Iterator[Hit]:
     rows = Experiment.objects.filter(archived=False).select_related("target")
     for experiment in paging.matching(rows, q, "name", "target__name")[:MAX_HITS]:
-        yield Hit("Experiment", experiment.name, experiment.get_absolute_url(), experiment.target.name)
+        yield Hit("Experiment", experiment.name, experiment.get_absolute_url(), experiment.target.label)
 
 
 def _runs(q: str) -> Iterator[Hit]:

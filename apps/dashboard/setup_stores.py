@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from apps.rights import By
 from apps.targets import access, calls, discovery, team_choice
+from apps.targets.dependencies import add_dependency
 from apps.targets.models import Target
 from apps.targets.services import change_target, check_target
 from engine import inspection, kinds
@@ -61,7 +62,8 @@ def add_cluster(address: str, by: By, team: Json | None = None) -> tuple[Target,
         except EngineError as error:
             notes.append(f"{offer.name} is not added: {error}")
     for offer in (one for one in offered if one.name in rows):
-        rows[offer.name].depends_on.add(*(rows[name] for name in offer.needs if name in rows))
+        for name in rows.keys() & offer.needs:
+            add_dependency(rows[offer.name], rows[name])
     notes += [f"{member} is not added: {why}" for member, why in main.unreached.items()]
     return rows[own.name], [*notes, *(one.advice for one in found.services if one.advice)]
 

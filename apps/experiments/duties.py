@@ -19,7 +19,7 @@ MAX_OFFERED = 30  # of each duty; YAML can name the others
 
 def duties_offered(service: Target) -> dict[str, str]:
     """Returns the label of each word. It asks the nodes, if this host can reach them."""
-    if not kinds.of(service.kind).duties or not (row := named(service.name)):
+    if not kinds.of(service.kind).duties or not (row := named(service.name, service.environment)):
         return {}
     key = f"duties:{row.pk}:{row.updated_at.timestamp()}"
     if (holders := cache.get(key)) is None:

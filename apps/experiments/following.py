@@ -23,7 +23,7 @@ def follow_names(experiment: Experiment, by: str = "chaosboard") -> ExperimentVe
     """Returns the newest version, after adding one if a service or node has been renamed since."""
     newest = experiment.current
     if newest and not newest.references:  # the previous release saved it during an upgrade
-        experiment.versions.filter(pk=newest.pk).update(references=references.find_keys(newest.document))
+        experiment.versions.filter(pk=newest.pk).update(references=newest.find_keys())
     if newest is None or newest.followed().document == newest.document:
         return newest
     with transaction.atomic():

@@ -1,6 +1,6 @@
 """Experiments to and from the formats of other tools, on the services in chaosboard."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from django import forms
@@ -8,29 +8,40 @@ from django.conf import settings
 
 from apps.experiments.models import Experiment
 from apps.journeys import surroundings
+from apps.targets.dependencies import complete
 from apps.targets.models import Target
+from apps.targets.names import find_service, services_in
 from engine import exchange
 from engine.errors import BadInput, Problem
 from engine.exchange.chaos_toolkit_export import export
 from engine.formats import document
 from engine.formats.json_object import Json
+from engine.target import Target as EngineTarget
 
 
-def read(source: str | Mapping[str, Any], target: str = "") -> exchange.Imported | None:
-    """The experiment of another tool, on `target` or on the service that it fits; None for chaosboard's own."""
-    services = (each.to_engine() for each in Target.objects.prefetch_related("nodes"))
-    return exchange.read(source, services, target=target)
+def read(
+    source: str | Mapping[str, Any], target: str = "", environment: str = ""
+) -> exchange.Imported | None:
+    """The experiment of another tool, on `target` or on the service that it fits; None for chaosboard's own.
+
+    Without `environment`, a service that has a namesake never fits.
+    """
+    return exchange.read(source, _services(environment), target=target)
 
 
-def read_or_describe(text: str) -> exchange.Imported | None:
+def _services(environment: str) -> Iterator[EngineTarget]:
+    yield from (row.to_engine() for row in services_in(environment, rows=complete()).values())
+
+
+def read_or_describe(text: str, environment: str = "") -> exchange.Imported | None:
     """As `read`. Where no service fits, the experiment describes the services of the file."""
-    imported = read(text)
+    imported = read(text, environment=environment)
     return exchange.read(text) if imported and not imported.document["target"] else imported
 
 
-def to_own(source: str | Mapping[str, Any]) -> str | Mapping[str, Any]:
+def to_own(source: str | Mapping[str, Any], environment: str) -> str | Mapping[str, Any]:
     """The YAML for an experiment of another tool; chaosboard's own as they are. Raises BadInput."""
-    imported = read(source)
+    imported = read(source, environment=environment)
     if imported is None:
         return source
     if not imported.document["target"]:
@@ -57,12 +68,15 @@ class ImportForm(forms.Form):
         strip=False,
         widget=forms.Textarea(attrs={"rows": 14, "class": "mono code", "spellcheck": "false", "wrap": "off"}),
     )
-    target = forms.ModelChoiceField(
-        Target.objects.all(),
+    target = forms.TypedChoiceField(
         label="service",
         required=False,
-        empty_label="Detect from the file",
-        to_field_name="name",
+        choices=lambda: [
+            ("", "Detect from the file"),
+            *((row.label, row.label) for row in Target.objects.all()),
+        ],
+        coerce=find_service,
+        empty_value=None,
     )
 
     def clean(self) -> dict[str, Any]:
@@ -74,7 +88,8 @@ class ImportForm(forms.Form):
             raise forms.ValidationError("Select a file or paste its text.")
         target = cleaned.get("target")
         try:
-            cleaned["imported"] = imported = read(cleaned["text"], target.name if target else "")
+            chosen = (target.name, target.environment.name) if target else ()
+            cleaned["imported"] = imported = read(cleaned["text"], *chosen)
         except BadInput as error:
             raise forms.ValidationError([str(problem) for problem in error.problems]) from None
         if imported and not imported.document["target"]:

@@ -4,9 +4,8 @@ from dataclasses import dataclass
 
 from django.http import QueryDict
 
-from apps.experiments.editor_page.choices import faults_offered
+from apps.experiments.editor_page.choices import faults_offered, find_target
 from apps.targets.models import Target
-from apps.targets.services import named
 from engine.inspection import catalogue
 from engine.inspection.catalogue import Entry
 
@@ -22,7 +21,7 @@ class Library:
 
     @classmethod
     def of(cls, query: QueryDict) -> "Library":
-        q, target = query.get("q", "").strip(), named(query.get("service", ""))
+        q, target = query.get("q", "").strip(), find_target(query.get("service", ""))
         reasons = faults_offered(target.to_engine(), outgoing=True) if target else {}
         fitting, unavailable = [], {}
         for fault in catalogue.entries("faults"):

@@ -13,7 +13,7 @@ from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, everything, is_limited, team_of_new_rows
 from apps.targets.documents import references as named
 from apps.targets.documents import veiled_documents
-from apps.targets.models import Target
+from apps.targets.models import Target, qualified_names
 from engine import experiment as engine_experiment
 from engine.formats.json_object import Json
 
@@ -33,7 +33,9 @@ class Experiments(VisibleManager):
 
 
 class Experiment(models.Model):
-    name = models.CharField(max_length=200, unique=True)
+    ENVIRONMENT = "target__environment__name"  # for `apps.targets.names`
+
+    name = models.CharField(max_length=200)  # `services` keeps it unique within the environment
     target = models.ForeignKey("targets.Target", models.PROTECT, related_name="experiments")
     archived = models.BooleanField(default=False)
     origin = models.CharField(
@@ -54,7 +56,8 @@ class Experiment(models.Model):
     objects = Experiments()
 
     class Meta:
-        ordering = ["name"]
+        ordering = ["name", "pk"]
+        constraints = [models.UniqueConstraint(fields=["name", "target"], name="experiment_name_of_service")]
 
     def __str__(self) -> str:
         return self.name
@@ -65,6 +68,11 @@ class Experiment(models.Model):
         if self.archived and self.origin == WHOLE_LIST:
             return reverse("applications:detail", args=[self.target_id])
         return reverse("experiments:detail", args=[self.pk])
+
+    @property
+    def label(self) -> str:
+        """Its name, with its environment if it has a namesake."""
+        return qualified_names(Experiment).get(self.pk, self.name)
 
     @property
     def current(self) -> "ExperimentVersion | None":
@@ -144,16 +152,20 @@ class ExperimentVersion(models.Model):
         """Binds the names of a new version to the services and nodes that have them, unless it brings its keys."""
         names = self.fault_names if self._state.adding else set()
         if self._state.adding and not self.references:
-            self.references = named.find_keys(self.document)
+            self.references = self.find_keys()
         super().save(*args, **kwargs)
         keys = {self.references["services"].get(name): name for name in names}
         for service in Target.objects.filter(pk__in=keys):
             FaultService.objects.create(version=self, target=service, name=keys[service.pk])
 
+    def find_keys(self) -> named.Keys:
+        """Returns the keys that its names have now, in the environment of its experiment."""
+        return named.find_keys(self.document, self.experiment.target.environment.name)
+
     @everything()
     def followed(self) -> named.Followed:
         """Returns the stored document with the present names. It may name what the reader must not see."""
-        return named.follow(self.document, self.references or named.find_keys(self.document))
+        return named.follow(self.document, self.references or self.find_keys())
 
     @property
     def present_document(self) -> Json:

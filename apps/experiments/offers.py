@@ -127,7 +127,7 @@ def document_from(name: str, target: Target) -> ExperimentDocument:
     A data directory that is not found is left empty.
     """
     document = with_data_directory(_named(name, target, rehearse=True), target.to_engine())
-    return {**document, "name": services.free_name(f"{document['name']} ({target.name})")}
+    return {**document, "name": services.free_name(f"{document['name']} ({target.name})", target)}
 
 
 def why_incomplete(name: str, target: Target) -> str:
@@ -161,7 +161,9 @@ def experiment_from(name: str, target: Target, by: By, application: Target | Non
             return made
     if why := why_incomplete(name, target):
         raise BadInput([Problem("directory", why)])
-    experiment = services.save_experiment(document_from(name, target), by=by, application=application)
+    experiment = services.save_experiment(
+        document_from(name, target), by=by, application=application, environment=target.environment.name
+    )
     remember(experiment, name)
     return experiment
 

@@ -3,11 +3,14 @@
 All of them share the target's environment, so its guard rails, freeze periods and approvals cover each one.
 """
 
+from collections.abc import Mapping
+
 from apps.accounts.visibility import all_that_is_seen, everything, is_limited
 from apps.experiments.models import ExperimentVersion
 from apps.targets import hidden
 from apps.targets.documents import veiled_documents
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 from apps.targets.services import named
 from engine.errors import Problem, Refused
 from engine.experiment import Experiment as Definition
@@ -23,7 +26,7 @@ def problems(definition: Definition, target: Target) -> list[Problem]:
 
 
 def _why_not(name: str, target: Target) -> str:
-    if service := named(name):
+    if service := named(name, target.environment.name):
         if service.environment_id == target.environment_id:
             return ""
         return f"{name} is in environment {service.environment}. Select a service in {target.environment}."
@@ -39,7 +42,8 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
     Raises Refused if the present request lacks its role for one, or the version names something that is gone.
     """
     with everything():
-        if lost := version.followed().lost:
+        followed = version.followed()
+        if lost := followed.lost or _shadowed(followed.references.get("services", {}), target):
             raise Refused(lost[0], "Edit the experiment.")
         rows = version.fault_services.select_related("target") if version.fault_names else ()
         services = [row.target for row in rows]
@@ -50,6 +54,14 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
             why = f"{_shown(service, target)} is no longer in the environment of {target.name}."
             raise Refused(why, "Move it back, or remove its faults.")
     return services
+
+
+def _shadowed(keys: Mapping[str, int | None], target: Target) -> list[str]:
+    """An earlier version may refer to a service whose name now means another one in the target's environment."""
+    others = {name: key for name, key in keys.items() if key and key != target.pk}
+    meant = keys_in(target.environment.name, others)
+    is_shadowed = any(meant.get(name) != key for name, key in others.items())
+    return [f"One of its names now means another service in {target.environment}."] if is_shadowed else []
 
 
 def _shown(service: Target, target: Target) -> str:

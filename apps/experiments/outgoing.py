@@ -7,25 +7,20 @@ from engine.errors import Problem
 from engine.experiment import Experiment as Definition
 from engine.experiment import destinations
 from engine.formats.text import join
-from engine.target import Target as EngineTarget
 
 MAX_ASKED = 10  # nodes whose way the page of a service looks up
 
 
-def bound(definition: Definition) -> Definition:
+def bound(definition: Definition, target: Target) -> Definition:
     """With the services that its faults name in `to` and `service`, as far as the reader sees them."""
-    return destinations.bound(
-        definition, _known([*destinations.services(definition), *definition.fault_services])
-    )
+    names = [*destinations.services(definition), *definition.fault_services]
+    rows = (named(name, target.environment.name) for name in names)
+    return destinations.bound(definition, [row.to_engine() for row in rows if row])
 
 
-def problems_of_journeys(definition: Definition) -> list[Problem]:
-    unknown = (name for name in definition.journey_services if named(name) is None)
+def problems_of_journeys(definition: Definition, target: Target) -> list[Problem]:
+    unknown = (name for name in definition.journey_services if named(name, target.environment.name) is None)
     return [Problem("journeys", f"Unknown service {name!r}. Add it first.") for name in unknown]
-
-
-def _known(names: list[str]) -> list[EngineTarget]:
-    return [row.to_engine() for row in map(named, names) if row]
 
 
 def ways(target: Target) -> dict[str, object]:

@@ -99,7 +99,7 @@ def _ends_all(store: Target, steps: Sequence[Step]) -> bool:
 def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: str) -> HttpResponse | None:
     if saved.archived or saved.current is None:  # the start is refused
         return None
-    return confirmation(request, outgoing.bound(saved.current.to_engine()), saved.target, back)
+    return confirmation(request, outgoing.bound(saved.current.to_engine(), saved.target), saved.target, back)
 
 
 def confirmation(

@@ -9,17 +9,19 @@ from typing import Any
 
 from django.contrib.auth.models import User
 from django.db import IntegrityError, transaction
-from django.db.models import ProtectedError
+from django.db.models import ProtectedError, QuerySet
 from django.urls import reverse
 
 from apps import rights
-from apps.accounts.visibility import everything
+from apps.accounts.visibility import everything, forget
 from apps.experiments import foreign, newer_versions, other_services, outgoing
 from apps.experiments.models import Experiment, ExperimentVersion, KeptDraft, SavedTemplate
 from apps.rights import By
 from apps.targets import calls, guard_rails
+from apps.targets.dependencies import find_beside
 from apps.targets.documents import veiled_documents
-from apps.targets.models import Target
+from apps.targets.models import Environment, Target, qualified_names
+from apps.targets.names import find_row, refuse_namesakes
 from apps.targets.services import named, register, watched_by
 from engine import credentials
 from engine._upgrade import CommandSealer
@@ -47,11 +49,12 @@ _SEALED = re.compile(rf"{credentials.SEALED}[\w=-]{{22,}}")
 
 
 def check(
-    document: object, lines: documents.Lines | None = None, by: By | None = None
+    document: object, lines: documents.Lines | None = None, by: By | None = None, environment: str = ""
 ) -> tuple[Definition, Target]:
     """The experiment and its registered service. Raises BadInput with all problems.
 
     One of them is what `by`, who wants to save it, may not have chaosboard do with its own rights.
+    A bare `target` is looked up in `environment` first. `ENVIRONMENT/NAME` is returned as the bare name.
     """
     definition = sizes.accept(document, lines)
     problems: list[Problem] = []
@@ -63,17 +66,25 @@ def check(
         problems.append(Problem("name", "contains an invalid character. Write it on one line."))
     if by is not None:
         problems += _at_their_places(rights.problems(of_experiment(definition), by), document)
-    target = named(definition.target)
+    try:
+        target, why = find_beside(definition.target, environment), ""
+    except BadInput as error:
+        target, why = None, error.problems[0].message
+    if target and target.name != definition.target:
+        definition = sizes.accept({**document, "target": target.name}, lines)
     if target is None:
-        problems.append(Problem("target", _no_such_target(definition.target)))
+        problems.append(Problem("target", why or _no_such_target(definition.target)))
     elif unusable := other_services.problems(definition, target):
         problems += _at_their_places(unusable, document)
     else:
         problems += _problems_of_destinations(definition, target, by) if by is not None else ()
-        impossible = problems_of(outgoing.bound(definition), target.to_engine())
+        impossible = problems_of(outgoing.bound(definition, target), target.to_engine())
         refused = guard_rails.problems(definition, target.environment)
         problems += _at_their_places([*impossible, *refused], document)
-        problems += [*_problems_of_watched(definition, target), *outgoing.problems_of_journeys(definition)]
+        problems += [
+            *_problems_of_watched(definition, target),
+            *outgoing.problems_of_journeys(definition, target),
+        ]
     if problems:
         raise BadInput(Problem(p.where, p.message, documents.line_of(lines or {}, p.where)) for p in problems)
     assert target is not None
@@ -117,13 +128,16 @@ def planned(definition: Definition, target: Target) -> Plan:
     ):
         raise BadInput(refused)
     return plan(
-        outgoing.bound(watching(definition, target)), target.to_engine(), leader=target.leader or None
+        outgoing.bound(watching(definition, target), target), target.to_engine(), leader=target.leader or None
     )
 
 
 def plan_notes(definition: Definition, target: Target) -> list[str]:
     """Names what the faults would take. Services that only a worker on another host can see are left out."""
-    rows = [target, *filter(None, map(named, definition.fault_services))]
+    rows = [
+        target,
+        *filter(None, (named(name, target.environment.name) for name in definition.fault_services)),
+    ]
     first, *others = map(calls.watchable_service, rows)
     visible = {"": first} | {service.name: service for service in (first, *others)}
     steps = tuple(
@@ -134,7 +148,7 @@ def plan_notes(definition: Definition, target: Target) -> list[str]:
 
 
 def _no_such_target(name: str) -> str:
-    names = list(Target.objects.values_list("name", flat=True)[:20])
+    names = [service.label for service in Target.objects.only("name")[:20]]
     if not names:
         return f"Unknown service {name!r}. Add it first."
     return f"Unknown service {name!r}. Available: {', '.join(names)}"
@@ -163,18 +177,20 @@ def _order_of_steps(document: Any) -> list[int]:
 
 
 def read(
-    document: Mapping[str, object] | str, by: By | None = None, source: str = ""
+    document: Mapping[str, object] | str, by: By | None = None, source: str = "", environment: str = ""
 ) -> tuple[Definition, Target, str]:
     """Checks a document or its YAML, and returns the YAML to store with it. Those of other tools are converted first.
 
     YAML keeps its comments. A document gets those of `source`, the YAML that it was made from.
     """
-    document = foreign.to_own(document)
+    document = foreign.to_own(document, environment)
     if isinstance(document, str):
         data, lines = load(document)
-        definition, target = check(data, lines, by)
+        definition, target = check(data, lines, by, environment)
+        if data.get("target") not in (None, target.name):  # it was written with its environment
+            document = rewrite(document, {**data, "target": target.name})
         return definition, target, seal_yaml(document, definition)
-    definition, target = check(document, by=by)
+    definition, target = check(document, by=by, environment=environment)
     return definition, target, seal_yaml(rewrite(source, definition.to_document(), normalize), definition)
 
 
@@ -214,16 +230,23 @@ def save_experiment(
     source: str = "",
     version: int | None = None,
     application: Target | None = None,
+    environment: str = "",
 ) -> Experiment:
     """Stores a new version if anything changed. Raises BadInput or StaleSave, and then stores nothing.
 
     `source` is the YAML that the document was made from; by default, that of the newest version.
     `version` is the number of the version that the user has edited.
     `application` is the entry service whose list a new experiment joins, in place of the one that fits best.
+    With `environment`, its service must be there. Otherwise a bare name is first looked up beside `instance`.
     """
     source = source or (export_experiment(instance) if instance else "")
     try:
-        definition, target, text = read(document, by, source)
+        own = instance.target.environment.name if instance else ""
+        definition, target, text = read(document, by, source, environment or own)
+        if environment not in ("", target.environment.name):
+            raise BadInput(
+                [Problem("target", f"Unknown service {target.name!r} in {environment}. Add it first.")]
+            )
     except BadInput as error:
         if instance and (newer := newer_versions.find(instance, version)):  # as after a rename
             raise newer_versions.StaleSave(newer) from error
@@ -240,11 +263,17 @@ def save_experiment(
                 follow(experiment, by, has_changed, application)
             return experiment
     except IntegrityError:
-        raise BadInput([Problem("name", _why_name_is_taken(definition.name))]) from None
+        raise BadInput([Problem("name", _why_name_is_taken(definition.name, target))]) from None
 
 
-def _why_name_is_taken(name: str) -> str:
-    if Experiment.objects.listed().filter(name=name, archived=True).exists():
+def _beside(target: Target) -> QuerySet[Experiment]:
+    """The experiments of all teams in its environment."""
+    return Experiment._base_manager.filter(target__environment=target.environment_id)
+
+
+def _why_name_is_taken(name: str, target: Target) -> str:
+    same = Experiment.objects.listed().filter(name=name, target__environment=target.environment_id)
+    if same.filter(archived=True).exists():
         return (
             "An archived experiment has this name. Choose another name, or restore the archived experiment."
         )
@@ -252,13 +281,18 @@ def _why_name_is_taken(name: str) -> str:
 
 
 def _store(definition: Definition, target: Target, text: str, by: By, experiment: Experiment) -> bool:
-    """Returns whether the experiment was edited or restored. Raises IntegrityError if another one has the name."""
+    """Returns whether the experiment was edited or restored. Raises IntegrityError if its name is taken."""
+    Environment.objects.select_for_update(no_key=True).get(pk=target.environment_id)  # saves there take turns
+    if _beside(target).filter(name=definition.name).exclude(pk=experiment.pk).exists():
+        raise IntegrityError
     was_archived = experiment.archived
     experiment.name, experiment.target, experiment.archived = definition.name, target, False
     experiment.problem, experiment.checked_at = "", None
     experiment.save()
     before = experiment.current
     add_version(experiment, definition.to_document(), text, str(by))
+    forget((qualified_names, Experiment))
+    refuse_namesakes()
     after = experiment.current
     is_edited = bool(before and after and before.document_without_names != after.document_without_names)
     for follow in ON_CHANGE if is_edited and isinstance(by, User) else ():
@@ -281,41 +315,51 @@ def _has_same_objects(version: ExperimentVersion) -> bool:
     return not followed.lost and followed.document == version.document
 
 
-def free_name(name: str) -> str:
-    """`name`, with a number after it where experiments have it already."""
-    taken = set(Experiment._base_manager.filter(name__startswith=name).values_list("name", flat=True))
+def free_name(name: str, target: Target) -> str:
+    """`name`, with a number after it where experiments in the environment of `target` have it already."""
+    taken = set(_beside(target).filter(name__startswith=name).values_list("name", flat=True))
     numbered = (f"{name} {number}" for number in count(2))
     return name if name not in taken else next(other for other in numbered if other not in taken)
 
 
-def import_experiment(text: str, *, by: str) -> Experiment:
-    """Saves the YAML as a new experiment, or as the next version of the one with its name.
+def import_experiment(text: str, *, by: str, environment: str = "") -> Experiment:
+    """Saves the YAML as a new experiment, or as the next version of the one with its name in its environment.
 
     Services that the YAML describes are registered first, unless they exist. So are those in files of other tools,
-    where no service in chaosboard fits.
+    where no service in chaosboard fits. `environment` replaces the one that the YAML gives them.
     """
-    imported = foreign.read_or_describe(text)
+    imported = foreign.read_or_describe(text, environment)
     text = imported.to_yaml() if imported else text
     data, lines = load(text)
     definition = sizes.accept(data, lines)
-    _refuse_own_blast_radius(definition, data)
+    places = {
+        str(one["name"]): environment or one.get("environment", "") for one in data.get("targets") or ()
+    }
+    stored = {
+        name: find_row(Target._base_manager.all(), name, place, "targets") for name, place in places.items()
+    }
+    _refuse_own_blast_radius(definition, data, stored, environment)
     with transaction.atomic():
-        new = [s for s in definition.targets if not Target._base_manager.filter(name=s.name).exists()]
-        register({**service.to_dict(), "description": "", "max_down": None} for service in new)
-        existing = Experiment.objects.filter(name=definition.name, archived=False).first()
+        new = [service.to_dict() for service in definition.targets if not stored.get(service.name)]
+        register(({**one, "description": "", "max_down": None} for one in new), environment=environment)
+        environment = environment or places.get(definition.target, "")
+        target = find_row(Target.objects.all(), definition.target, environment, "target")
+        existing = target and _beside(target).filter(name=definition.name, archived=False).first()
         if not definition.targets:
-            return save_experiment(text, by=by, instance=existing)
+            return save_experiment(text, by=by, instance=existing, environment=environment)
         document = {key: value for key, value in definition.to_document().items() if key != "targets"}
-        return save_experiment(document, by=by, instance=existing, source=text)
+        return save_experiment(document, by=by, instance=existing, source=text, environment=environment)
 
 
-def _refuse_own_blast_radius(definition: Definition, data: Mapping[str, Any]) -> None:
+def _refuse_own_blast_radius(
+    definition: Definition, data: Mapping[str, Any], stored: Mapping[str, Target | None], environment: str
+) -> None:
     """Raises BadInput if a service in the file has a `max_down` that its environment would override."""
     limited = {str(written["name"]) for written in data.get("targets") or () if "max_down" in written}
-    stored = dict(Target._base_manager.filter(name__in=limited).values_list("name", "environment__name"))
     for i, service in enumerate(definition.targets):
-        environment, where = stored.get(service.name, service.environment), f"targets.{i}.max_down"
-        problems = guard_rails.problems_of_blast_radius(service.max_down, environment, where)
+        row = stored.get(service.name)
+        place = row.environment.name if row else environment or service.environment
+        problems = guard_rails.problems_of_blast_radius(service.max_down, place, f"targets.{i}.max_down")
         if problems and service.name in limited:
             raise BadInput(problems)
 
@@ -360,8 +404,10 @@ def delete_archived(target: Target) -> None:
         with everything():
             run = experiment.runs.first()
         if run:  # on a service that it targeted earlier, whose reports need it
+            if run.target.environment_id != target.environment_id:
+                experiment.name = free_name(experiment.name, run.target)
             experiment.target = run.target
-            experiment.save(update_fields=["target"])
+            experiment.save(update_fields=["name", "target"])
         else:
             experiment.delete()
 

@@ -21,18 +21,22 @@ class Surroundings:
                 needs.setdefault(key, []).append(needed)
         own = [target.pk, *needs.get(target.pk, ())]
         near = {*own, *(key for pk in own for key in dependent_keys(pk, callers))}
-        rows = list(Target.objects.filter(pk__in=near).values_list("pk", "name", "kind"))
-        names = {pk: name for pk, name, _ in rows}
+        rows = list(Target.objects.filter(pk__in=near).values_list("pk", "name", "kind", "environment__name"))
+        names = {pk: name for pk, name, *_ in rows}
         outlines = with_journeys(
             [
                 EngineTarget(
-                    name, (), kind, depends_on=tuple(names[n] for n in needs.get(pk, ()) if n in names)
+                    name,
+                    (),
+                    kind,
+                    environment=environment,
+                    depends_on=tuple(names[n] for n in needs.get(pk, ()) if n in names),
                 )
-                for pk, name, kind in rows
+                for pk, name, kind, environment in rows
             ]
         )
         journeys = {service.name: service.journeys for service in outlines if service.journeys}
-        own += [pk for pk, _, kind in rows if kind == WORKER]
+        own += [pk for pk, _, kind, _ in rows if kind == WORKER]
         own += callers.get(target.pk, ()) if journeys else ()
         others = complete().filter(pk__in=own[1:]) if own[1:] else ()
         self.rows = {row.name: row for row in (*others, target)}

@@ -71,7 +71,7 @@ def _find_problem(version: ExperimentVersion, target: Target) -> str:
     except EngineError as error:
         return error.message
     try:
-        definition, target = services.check(version.document)
+        definition, target = services.check(version.document, environment=target.environment.name)
     except BadInput as error:
         return _hide_other_teams(error.problems[0].message, version, target)
     if journey := surroundings.find_broken_journey(definition, target):

@@ -12,6 +12,7 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 from apps import deletions, paging
 from apps.experiments import as_tests, newer_versions, offers, outgoing, services
 from apps.experiments.editor_page import kept_drafts
+from apps.experiments.editor_page.choices import find_target
 from apps.experiments.editor_page.editor import Editor, drawing_of
 from apps.experiments.foreign import ImportForm, to_chaos_toolkit
 from apps.experiments.library import Library
@@ -54,7 +55,7 @@ def faults(request: HttpRequest) -> HttpResponse:
     """The fault library."""
     context = {
         "library": Library.of(request.GET),
-        "services": Target.objects.values_list("name", flat=True),
+        "services": [service.label for service in Target.objects.only("name")],
         "drivers": catalogue.entries("drivers"),
         "plugins": plugins.loaded(),
         "skipped": plugins.skipped(),
@@ -88,7 +89,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
         "versions": experiment.versions.all()[:50],
         "runs": experiment.runs[:20],
         "service": service,
-        **_plan(version, service and (named(service.name) or service)),
+        **_plan(version, service and (named(service.name, service.environment.name) or service)),
     }
     return render(request, "experiments/detail.html", context)
 
@@ -165,8 +166,8 @@ def import_(request: HttpRequest) -> HttpResponse:
         messages.warning(
             request, "The file's targets are left out. Experiments use the services added to chaosboard."
         )
-    if (target := form.cleaned_data["target"]) and not imported:
-        editor.retarget(target.name)
+    if target := form.cleaned_data["target"]:
+        editor.retarget(target)
     return _unsaved(request, editor, imported=imported)
 
 
@@ -244,7 +245,7 @@ def _opened(request: HttpRequest, instance: Experiment | None) -> Editor:
             document = offers.document_from(wanted["template"], target)
             if why := offers.why_incomplete(wanted["template"], target):
                 messages.warning(request, why)
-            return Editor.filled(document)
+            return Editor.filled(document | {"target": target.label})
         except Refused as error:
             messages.error(request, str(error))
     if instance is None and wanted.get("clone", "").isdecimal():
@@ -265,8 +266,9 @@ def _wanted_target(request: HttpRequest) -> Target | None:
     """The service named in the query, or the only one that is registered."""
     wanted = request.GET.get("target", "")
     if wanted:
-        by = {"pk": wanted} if wanted.isdecimal() else {"name": wanted}
-        return Target.objects.filter(**by).first()
+        if wanted.isdecimal():
+            return Target.objects.filter(pk=wanted).first()
+        return find_target(wanted, request.GET.get("environment", "").replace("\0", ""))
     targets = list(Target.objects.all()[:2])
     return targets[0] if len(targets) == 1 else None
 

@@ -9,6 +9,7 @@ from django.http import QueryDict
 
 from apps.journeys.forms import KINDS, PARTS, JourneyForm, RequestForm, RequestForms, YamlForm
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 from engine.credentials import SEALED
 from engine.errors import BadInput, Problem
 from engine.formats import document
@@ -44,7 +45,7 @@ class Editor:
         if self.as_yaml:
             self.form: Any = YamlForm(sent, initial={"text": self.yaml})
             return
-        others = Target.objects.exclude(pk=target.pk).values_list("name", flat=True)
+        others = [name for name in keys_in(target.environment.name) if name != target.name]
         services = {"": target.name} | {name: name for name in others}
         rows = [RequestForm.values(part, request) for part in PARTS for request in shown.get(part, ())]
         self.form = JourneyForm(sent, initial=JourneyForm.values(shown))

@@ -19,7 +19,8 @@ from apps.targets.applications import with_workers
 from apps.targets.documents import deleted
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
-from apps.targets.services import Change, complete
+from apps.targets.names import refuse_namesakes
+from apps.targets.services import Change, all_named, complete
 from engine import kinds
 from engine.errors import BadInput, Problem, Unreachable
 from engine.experiment import journeys
@@ -69,7 +70,7 @@ def check(data: object, target: Target, by: By, lines: Lines | None = None) -> C
             Problem("service", f"The journey already belongs to {target.name}. Remove `service`.")
         )
     definition = replace(definition, service="")
-    others = list(complete().filter(name__in=definition.services)) if definition.services else []
+    others = all_named(definition.services, target.environment.name)
     problems += _unknown(definition, {other.name for other in others})
     if problems := problems + rights.problems(definition.privileges(), by):
         raise BadInput(Problem(p.where, p.message, line_of(lines or {}, p.where)) for p in problems)
@@ -138,6 +139,7 @@ def save(
     try:
         with transaction.atomic():
             row.save()
+            refuse_namesakes()
             _announce(target)
     except IntegrityError:
         raise BadInput(
@@ -251,13 +253,17 @@ def definition_of(document: Json) -> Definition:
 def with_journeys(services: Iterable[EngineTarget]) -> list[EngineTarget]:
     """The same services, each with the journeys that are stored with it."""
     services = list(services)
-    rows = list(Journey.objects.filter(target__name__in=[s.name for s in services]).select_related("target"))
-    stored: dict[str, list[Json]] = {}
+    rows = list(
+        Journey.objects.filter(target__name__in=[s.name for s in services]).select_related(
+            "target__environment"
+        )
+    )
+    stored: dict[tuple[str, str], list[Json]] = {}
     for row, document in zip(rows, documents(rows), strict=True):
-        stored.setdefault(row.target.name, []).append(
+        stored.setdefault((row.target.environment.name, row.target.name), []).append(
             {key: v for key, v in document.items() if key != MONITOR}
         )
-    return [replace(service, journeys=tuple(stored.get(service.name, ()))) for service in services]
+    return [replace(one, journeys=tuple(stored.get((one.environment, one.name), ()))) for one in services]
 
 
 def try_once(checked: Checked, target: Target, *, by: By | None = None) -> trial.Trial:
@@ -307,7 +313,7 @@ def logged_errors(document: Json, target: Target, by: By | None) -> tuple[str, .
     journey = definition_of(document)
     if not (logging := _logs.services_to_read(journey, target, by)):
         return ()
-    services = [row.to_engine() for row in (target, *complete().filter(name__in=journey.services))]
+    services = [row.to_engine() for row in (target, *all_named(journey.services, target.environment.name))]
     with _logs.watching(logging, journey, target) as errors:
         call_traffic.send(services[0], [journey], services, writes=True)
     return tuple(errors)

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from apps.journeys.models import Journey
 from apps.journeys.services import with_journeys
 from apps.targets.models import Target as Row
-from apps.targets.services import complete, dependents, watched_by
+from apps.targets.services import all_named, dependents, watched_by
 from engine.experiment import Experiment, destinations, journeys
 from engine.parameters import Privilege
 from engine.target import Target
@@ -45,11 +45,13 @@ def of_run(experiment: Experiment, target: Target, row: Row) -> Surroundings:
         *(name for j in (*experiment.journeys, *stored) for name in j.services),
     }
     if experiment.workload and experiment.workload[1].connects_as_application:  # such as through Sentinels
-        named |= set(
-            complete().filter(name__in=target.depends_on, kind=target.kind).values_list("name", flat=True)
-        )
+        named |= {
+            other.name
+            for other in all_named(target.depends_on, row.environment.name)
+            if other.kind == target.kind
+        }
     named -= {*known, *(service.name for service in further)}
-    rest = [other.to_engine() for other in complete().filter(name__in=named)] if named else []
+    rest = [other.to_engine() for other in all_named(named, row.environment.name)]
     return Surroundings(target, watched, [*further, *rest])
 
 
@@ -57,7 +59,7 @@ def find_broken_journey(experiment: Experiment, row: Row) -> Journey | None:
     """Returns a stored journey that the experiment's runs would send, and that uses a deleted service."""
     if not experiment.stored_journeys:
         return None
-    names = {row.name, *experiment.watched, *(other.name for other in dependents(row))}
+    services = [row, *all_named(experiment.watched, row.environment.name), *dependents(row)]
     replaced = {(own.service or row.name, own.name) for own in experiment.journeys}
-    stored = Journey.objects.filter(target__name__in=names).select_related("target")
+    stored = Journey.objects.filter(target__in=services).select_related("target")
     return next((j for j in stored if j.problem and (j.target.name, j.name) not in replaced), None)

@@ -110,7 +110,7 @@ def _warn(now: datetime) -> None:
         keys.append(f"certificate {target.pk} {first.isoformat()} {first <= now}")
         notify(
             Severity.CRITICAL if first <= now else Severity.WARNING,
-            f"{target.name}: certificate {remaining(first, now)}",
+            f"{target.label}: certificate {remaining(first, now)}",
             "\n".join(f"{place(row)}: {row.ends_at:%Y-%m-%d %H:%M} UTC" for row in rows),
             target=target.pk,
             path=reverse("targets:detail", args=[target.pk]),

@@ -74,7 +74,7 @@ class Results:
 
     def load(self, ours: Sequence[Target], known: Sequence[Target]) -> None:
         """Reads the journeys of the services that this host monitors. `known` are all services."""
-        keys, by_name = {target.pk: target for target in ours}, {target.name: target for target in known}
+        keys, by_key = {target.pk: target for target in ours}, {target.pk: target for target in known}
         rows = [row for row in Journey.objects.exclude(every=None) if row.target_id in keys]
         self._rows, self.monitored = {row.pk: row for row in rows}, {}
         for row, document in zip(rows, services.documents(rows), strict=True):
@@ -83,7 +83,7 @@ class Results:
             except EngineError as error:
                 log.warning("The journey %s is not monitored: %s", row, error)
                 continue
-            named = [own, *(by_name[name] for name in definition.services if name in by_name)]
+            named = [own, *(by_key[key] for key in row.services.values() if key in by_key)]
             self.monitored[row.pk] = Monitored(
                 definition,
                 tuple(target.to_engine() for target in named),

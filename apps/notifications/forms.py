@@ -1,3 +1,4 @@
+from operator import attrgetter
 from typing import Any
 
 from django import forms
@@ -47,6 +48,7 @@ class RouteForm(AddressForm, forms.ModelForm):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, route=kwargs.get("instance"), **kwargs)
         teams.offer(self.fields)
+        self.fields["targets"].label_from_instance = attrgetter("label")
         self.fields["severity"].required = False
         self.initial["events"] = self.instance.selected_events + ([] if self.instance.pk else [Event.CHANGE])
         is_unused = not self.instance.quiet_hours and self.instance.timezone == "UTC"

@@ -16,8 +16,9 @@ from apps.runs import changes as _changes
 from apps.runs.access import call_names
 from apps.runs.models import Run
 from apps.runs.results import backfill_impact, record_of
-from apps.targets import colors
 from apps.targets.models import Target
+from apps.targets.names import keys_in, services_in
+from apps.targets.pages import colors
 from engine.assessment.advice import Advice, remedies
 from engine.assessment.advice.next_steps import RUN_AGAIN, TRY_MORE, list_next_steps
 from engine.errors import EngineError
@@ -193,7 +194,7 @@ def next_steps(run: Run, result: Result, entry: Target | None = None) -> list[Ad
 def entry_of(run: Run, result: Result) -> Target | None:
     """Returns the service that users call: one that a journey (a scripted user) calls, or an HTTP target with dependencies."""
     if names := [journey.service or result.target for journey in result.journeys]:
-        return Target.objects.filter(name__in=names).first()
+        return next(iter(services_in(run.target.environment.name, names).values()), None)
     prefetch_related_objects([run.target], "depends_on")
     return run.target if run.target.kind == "http" and run.target.depends_on.all() else None
 
@@ -243,8 +244,8 @@ def health_only(run: Run, result: Result) -> dict[str, object] | None:
     # In `result.health_only`, an empty name stands for the run's target.
     if not (names := [name or result.target for name in result.health_only]):
         return None
-    visible_ids = Target.objects.filter(name__in=names).values_list("pk", flat=True)
-    first_id = run.target_id if "" in result.health_only else visible_ids.first()
+    visible_ids = keys_in(run.target.environment.name, names).values()
+    first_id = run.target_id if "" in result.health_only else next(iter(visible_ids), None)
     return {"names": join(names), "many": len(names) > 1, "service": first_id}
 
 
@@ -317,7 +318,7 @@ def _chart_context(
     user_probes = result.users.probes if result.users else ()
     recovered, marks = steady_again(result), journeys.marks(result)
     other_services = {*(own.service for own in result.services), *(calls.to for calls in result.calls)}
-    tones = colors.tones(other_services) | {result.target: colors.tone(run.target_id)}
+    tones = colors.tones(run.target, other_services) | {result.target: colors.tone(run.target_id)}
     labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
     chart_data = (intervals, labeled, end, recovered, probe_labels(result), result.unmeasured, marks)
     draw = partial(charts, *chart_data, tones=_line_colors(result, tones), users=user_probes)

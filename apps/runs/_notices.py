@@ -45,7 +45,7 @@ def ended(run: Run, result: Json, *, schedule_only: bool = False) -> None:
     notify(
         Severity.INFO if passed else Severity.WARNING,
         title,
-        "\n".join([*lines, f"Service: {run.target.name}"]),
+        "\n".join([*lines, f"Service: {run.target.label}"]),
         target=run.target_id,
         path=reverse("runs:report", args=[run.pk]),
         about=About(event, run.name, run.pk, verdict, result.get("impact") or None, change),

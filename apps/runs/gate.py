@@ -158,6 +158,6 @@ def _refuse_beyond_guard_rails(version: ExperimentVersion, target: Target) -> No
     if problems := guard_rails.problems(definition, environment):
         raise Refused(problems[0].message)
     if environment.max_down < 1:
-        for problem in problems_of(outgoing.bound(definition), target.to_engine()):
+        for problem in problems_of(outgoing.bound(definition, target), target.to_engine()):
             if cause_of(problem.message) is Cause.BLAST_RADIUS:
                 raise Refused(f"The faults exceed the max blast radius of {environment}.", problem.message)

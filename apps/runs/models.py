@@ -236,7 +236,9 @@ class Run(models.Model):
                 ]
             if not any(subject.is_named_in(labels) for subject in own):
                 return False
-        return once((alert_filter, self.target.team_id), lambda: alert_filter(self.target))(labels)
+        return once(
+            (alert_filter, self.target.team_id, self.target.environment_id), lambda: alert_filter(self.target)
+        )(labels)
 
     def of_fault(self, text: str) -> str:
         """A sentence about one of its faults, as the present reader may see it."""

@@ -75,7 +75,7 @@ def find_risks(schedule: Schedule) -> list[risk.Risk]:
     return [
         found
         for definition, target in (check(step.document) for step in steps if step.may_lose_data)
-        for found in risk.risks(outgoing.bound(definition), target)
+        for found in risk.risks(outgoing.bound(definition, target), target)
     ]
 
 

@@ -30,7 +30,7 @@ from apps.targets.documents import deleted
 from apps.targets.guard_rails import why_not_at
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
-from apps.targets.names import find_service
+from apps.targets.names import find_row, find_service
 from apps.targets.services import Change
 from engine.assessment import Options
 from engine.assessment.call_question import continuing
@@ -48,7 +48,7 @@ def take(schedule: Schedule, data: Mapping[str, object], by: str) -> list[Proble
     """Makes it a schedule of an assessment. `service` is a row or a name."""
     service = data.get("service") or schedule.experiment.target
     if not isinstance(service, Target):
-        service = Target.objects.filter(name=str(service)).first()
+        service = find_row(Target.objects.all(), str(service), where="service")
     if service is None:
         return [Problem("service", "Unknown service. Enter the name of an existing service.")]
     before = schedule.assesses if schedule.assesses and schedule.experiment.target == service else {}

@@ -111,6 +111,8 @@ class ScheduleForm(forms.Form):
         self.fields["service"].queryset = self.fields["application"].queryset = Target.objects.all()
         self.fields["notify"].queryset = Route.objects.select_related("team")
         self.fields["notify"].label_from_instance = _destination_label
+        for name in ("experiment", "service"):
+            self.fields[name].label_from_instance = lambda row: row.label
 
     @property
     def target(self) -> Target | None:

@@ -33,6 +33,7 @@ from apps.runs.models import RUN_NOW, SCHEDULE, Run, assessment_behind
 from apps.runs.services import abort, request_run
 from apps.schedules import _consent, _destinations, assessing, permitted, responsible, rules
 from apps.schedules.models import Schedule, Slot
+from apps.targets.names import find_row
 from engine.assessment import Options
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.formats import units
@@ -119,7 +120,9 @@ def _take_subject(schedule: Schedule, data: Mapping[str, object], by: str) -> li
     if "experiment" in data or not schedule.pk:
         experiment = data.get("experiment")
         if not isinstance(experiment, Experiment):
-            experiment = Experiment.objects.filter(name=str(experiment or ""), archived=False).first()
+            experiment = find_row(
+                Experiment.objects.filter(archived=False), str(experiment or ""), where="experiment"
+            )
         if experiment is None:
             problems.append(Problem("experiment", "Select an experiment."))
         else:
@@ -193,7 +196,9 @@ def find_risks(schedule: Schedule) -> list[risk.Risk]:
         return _consent.find_risks(schedule)
     if experiment.archived or experiment.current is None:  # the start is refused
         return []
-    return risk.risks_to_confirm(outgoing.bound(experiment.current.to_engine()), experiment.target)
+    return risk.risks_to_confirm(
+        outgoing.bound(experiment.current.to_engine(), experiment.target), experiment.target
+    )
 
 
 def run_now(schedule: Schedule, by: By, confirmation: str = "") -> Run | Assessment:

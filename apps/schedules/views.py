@@ -184,7 +184,7 @@ def _preview(data: Any) -> dict[str, object]:
 def _risks(experiment: Experiment | None) -> list[risk.Risk]:
     if experiment and experiment.pk and (version := experiment.current) and not experiment.archived:
         with suppress(EngineError):  # its runs are refused, and say why
-            return risk.risks(outgoing.bound(version.to_engine()), experiment.target)
+            return risk.risks(outgoing.bound(version.to_engine(), experiment.target), experiment.target)
     return []
 
 

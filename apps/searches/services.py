@@ -61,9 +61,11 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
             "Search in another environment.",
         )
     seed = version.document.get("seed") or seed or secrets.token_hex(4)
-    name = free_name(f"Weakest point of {experiment.name}"[:190])
+    name = free_name(f"Weakest point of {experiment.name}"[:190], experiment.target)
     with transaction.atomic():
-        own = save_experiment({**version.document, "name": name, "seed": seed}, by=by)
+        own = save_experiment(
+            {**version.document, "name": name, "seed": seed}, by=by, environment=environment.name
+        )
         search = Search.objects.create(experiment=own, seed=seed, max_runs=int(str(runs)), created_by=str(by))
         _advance(search)
     return search
@@ -104,7 +106,10 @@ def _advance(search: Search) -> None:
     tries = tries_of(runs)
     schedule = None
     if len(runs) < search.max_runs:
-        faults, target = outgoing.bound(_all_faults(search)), search.experiment.target.to_engine()
+        faults, target = (
+            outgoing.bound(_all_faults(search), search.experiment.target),
+            search.experiment.target.to_engine(),
+        )
         schedule = next_schedule(
             faults.faults, tries, search.seed, partial(_possible, search, faults, target)
         )

@@ -40,7 +40,7 @@ class PageForm(forms.ModelForm):
         teams.offer(self.fields)
         names = dict(self.instance.services.values_list("target", "name")) if self.instance.pk else {}
         self._stored_names = names
-        targets = Target.objects.values_list("pk", "name")
+        targets = [(target.pk, target.label) for target in Target.objects.only("name")]
         if self.is_bound:
             self.services = [
                 Row(pk, target, f"show-{pk}" in self.data, self.data.get(f"name-{pk}", "").strip())

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from django.db import transaction
 
 from apps import sites
-from apps.targets.dependencies import complete
+from apps.targets.dependencies import all_named
 from apps.targets.documents.storing import store_found
 from apps.targets.models import Target
 from engine import drivers
@@ -73,9 +73,9 @@ def offered_update(target: Target) -> Update | None:
     return Update(due[0], service, join([one.text for one in then]) if is_usable else "")
 
 
-def lines(names: Iterable[str]) -> list[str]:
+def lines(names: Iterable[str], environment: str) -> list[str]:
     """For a plan. Leaves out the services that the reader may not see."""
-    return backends.lines(row.to_engine() for row in complete().filter(name__in=list(names)))
+    return backends.lines(row.to_engine() for row in all_named(list(names), environment))
 
 
 def _is_elsewhere(target: Target) -> bool:

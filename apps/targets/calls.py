@@ -9,8 +9,9 @@ from apps import rights, sites
 from apps.accounts.visibility import everything
 from apps.rights import By
 from apps.targets import team_choice
-from apps.targets.dependencies import complete
+from apps.targets.dependencies import add_dependency, complete
 from apps.targets.models import Target
+from apps.targets.names import distinct_names
 from apps.targets.seen import seen_calls
 from apps.targets.seen.seen_calls import Call, End
 from apps.targets.services import save_target
@@ -31,7 +32,9 @@ NOT_WATCHED = (
 def watching(target: Target) -> Iterator[call_learning.Watch]:
     """Stores the calls that the traffic of this block causes. It knows all services, so that none is offered twice."""
     with everything():
-        known = {row.pk: watchable_service(row) for row in complete() if row.pk == target.pk or _is_here(row)}
+        names, rows = distinct_names(target.environment.name), complete()
+        here = (row for row in rows if row.pk == target.pk or _is_here(row))
+        known = {row.pk: replace(watchable_service(row), name=names.get(row.pk, row.name)) for row in here}
     with call_learning.watching(known.pop(target.pk), list(known.values())) as watch:
         yield watch
     learnt = call_learning.learn(watch)
@@ -90,7 +93,7 @@ def add(target: Target, id: str, by: By, login: Json | None = None) -> None:
         for end in (call.called, call.caller):
             if end.id not in rows:
                 rows[end.id] = end.row or _save(end, target, by, login if end == wanted[0].called else {})
-        rows[call.caller.id].depends_on.add(rows[call.called.id])
+        add_dependency(rows[call.caller.id], rows[call.called.id])
 
 
 def add_all(target: Target, by: By, only: Callable[[Call], bool] = bool) -> list[str]:

@@ -5,9 +5,10 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from django.db import models
+from django.db import models, transaction
 
 from apps.targets.models import Target
+from apps.targets.names import find_row, refuse_namesakes, services_in
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment
 from engine.target import Target as EngineTarget
@@ -16,12 +17,12 @@ _known: ContextVar[dict[Any, Any] | None] = ContextVar("known", default=None)
 
 
 @contextmanager
-def remembered(names: Collection[str] = ()) -> Iterator[None]:
+def remembered(names: Collection[str] = (), environment: str = "") -> Iterator[None]:
     """While this lasts, `named` and `dependents` ask the database once for each service: a page asks many times.
 
-    The services with these `names` are read together.
+    The services with these `names` in `environment` are read together.
     """
-    before = _known.set({row.name: row for row in complete().filter(name__in=names)} if names else {})
+    before = _known.set({(environment, row.name): [row] for row in all_named(names, environment)})
     try:
         yield
     finally:
@@ -43,10 +44,30 @@ def complete() -> models.QuerySet[Target]:
     return services.prefetch_related("nodes", "depends_on")
 
 
-def named(name: str) -> Target | None:
-    """The service of that name, with its nodes."""
-    service: Target | None = _once(name, lambda: complete().filter(name=name).first())
+def all_named(names: Collection[str], environment: str) -> list[Target]:
+    """The services that these names mean in the environment, with their nodes."""
+    return list(services_in(environment, names, complete()).values()) if names else []
+
+
+def named(name: str, environment: str) -> Target | None:
+    """The service that the name means in the environment, with its nodes."""
+    found: list[Target] = _once((environment, name), lambda: all_named([name], environment))
+    return found[0] if found else None
+
+
+def find_beside(text: str, environment: str = "", where: str = "") -> Target | None:
+    """As `named`, but a user may also write `ENVIRONMENT/NAME`. Raises BadInput if the name is ambiguous."""
+    service: Target | None = named(text, environment) or _once(
+        text, lambda: find_row(complete(), text, where=where)
+    )
     return service
+
+
+@transaction.atomic
+def add_dependency(caller: Target, called: Target) -> None:
+    """Raises BadInput if that would connect two services of one name."""
+    caller.depends_on.add(called)
+    refuse_namesakes()
 
 
 def dependents(target: Target) -> list[Target]:
@@ -92,7 +113,7 @@ def watched_by(experiment: Experiment, target: Target) -> list[EngineTarget]:
 
     Raises BadInput where a name is unknown.
     """
-    known = {other.name: other for name in experiment.watched if (other := named(name))}
+    known = {name: other for name in experiment.watched if (other := named(name, target.environment.name))}
     if missing := [name for name in experiment.watched if name not in known]:
         raise BadInput([Problem("watch", f"Unknown service “{name}”.") for name in missing])
     found = dependents(target) if experiment.watches_dependents else []

@@ -10,6 +10,7 @@ from typing import Any
 from apps import rights
 from apps.rights import By
 from apps.targets import ownership
+from apps.targets.dependencies import add_dependency
 from apps.targets.models import Node, Target
 from apps.targets.services import save_target
 from engine.drivers.shared import backends
@@ -77,7 +78,7 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
     owners = service_ids_by_identity()
     keys = {key for item in discovered for key in (*_keys(item.service), *item.calls)}
     seen = Target.objects.in_bulk({owners[key] for key in keys & owners.keys()})
-    called = {key: seen[owners[key]].name for key in keys if owners.get(key) in seen}
+    called = {key: seen[owners[key]].label for key in keys if owners.get(key) in seen}
     taken = set(Target._base_manager.values_list("name", flat=True))
     foreign = {overlap.service.name for overlap in ownership.overlaps([d.service for d in discovered])}
     names: dict[str, str] = {}
@@ -89,7 +90,7 @@ def offers(discovered: Sequence[Discovered]) -> list[Offer]:
         owner = seen.get(key)
         if owner:
             registered[service.name] = owner
-        names[service.name] = owner.name if owner else free_name(service.name, taken)
+        names[service.name] = owner.label if owner else free_name(service.name, taken)
         taken.add(names[service.name])
     return [
         Offer(_renamed(item, names, called), registered.get(item.service.name))
@@ -193,14 +194,15 @@ def added_by_hand(documents: Sequence[Json], name: str, saved: Target) -> list[J
     Its form has said which of the registered services it needs; those that are added later stay in its document.
     """
     needing = [document["name"] for document in documents if name in document.get("depends_on", ())]
-    saved.needed_by.add(*Target.objects.filter(name__in=needing).exclude(pk=saved.pk))
-    registered = set(Target.objects.values_list("name", flat=True))
+    registered = {row.label: row for row in Target.objects.all()}
+    for caller in {registered[one] for one in needing if one in registered} - {saved}:
+        add_dependency(caller, saved)
 
     def renamed(document: Json) -> Json:
         needed = document.get("depends_on", ())
         if document.get("name") == name:
-            return {**document, "name": saved.name, "depends_on": [n for n in needed if n not in registered]}
-        return {**document, "depends_on": [saved.name if n == name else n for n in needed]}
+            return {**document, "name": saved.label, "depends_on": [n for n in needed if n not in registered]}
+        return {**document, "depends_on": [saved.label if n == name else n for n in needed]}
 
     return [renamed(document) for document in documents]
 
@@ -210,7 +212,7 @@ def add(documents: Sequence[Json], by: By, only: str = "") -> dict[str, EngineEr
 
     Of those that are registered already nothing is changed, but that they depend on new ones.
     """
-    known = {target.name: target for target in Target.objects.all()}
+    known = {target.label: target for target in Target.objects.all()}
     problems: dict[str, EngineError] = {}
     added = set()
     for document in documents:
@@ -223,7 +225,10 @@ def add(documents: Sequence[Json], by: By, only: str = "") -> dict[str, EngineEr
                 problems[name] = error
     for name, needed in _arrows(documents):
         if name in known and needed in known and added & {name, needed}:
-            known[name].depends_on.add(known[needed])
+            try:
+                add_dependency(known[name], known[needed])
+            except BadInput as error:
+                problems[name] = error
     return problems
 
 

@@ -213,9 +213,9 @@ class TargetForm(ConnectionSections):
         self.fields["connection-port_only"].help_text += " Entering a login turns this off."
         self._add_nested_fields(connection or {})
         self._add_selectors(described.selector if described else {})
-        others = Target.objects.exclude(pk=instance.pk if instance else None).values_list("name", flat=True)
+        others = Target.objects.exclude(pk=instance.pk if instance else None).only("name")
         self.fields["depends_on"].choices = self.fields["optional"].choices = [
-            (name, name) for name in others
+            (row.label, row.label) for row in others
         ]
         nodes = proposed.nodes if proposed else instance.nodes.all() if instance else ()
         rows = [initial_row(node) for node in nodes] if described and not described.selector else []
@@ -334,8 +334,8 @@ def _initial(instance: Target | None) -> dict[str, object]:
         "kind": instance.kind,
         "environment": instance.environment.name,
         "description": instance.description,
-        "depends_on": [needed.name for needed in instance.depends_on.all()],
-        "optional": instance.optional_names,
+        "depends_on": [needed.label for needed in instance.depends_on.all()],
+        "optional": [needed.label for needed in instance.depends_on.all() if needed.pk in instance.optional],
         "look_every": units.show(instance.look_every, "duration"),
         "incident_checks": instance.incident_checks,
         "incident_nodes": instance.incident_nodes,

@@ -21,10 +21,10 @@ def is_part_of_neutral(text: str) -> bool:
 
 @dataclass(frozen=True)
 class Known:
-    """The keys of the services that the reader sees, and those of the others by their names."""
+    """The keys of the services that the reader sees, and the names of the others by their keys."""
 
     seen: frozenset[int]
-    hidden: dict[str, int]
+    hidden: dict[int, str]
     existing: frozenset[int]
 
 
@@ -38,7 +38,7 @@ def _known() -> Known:
     with everything():
         rows = list(Target.objects.order_by().values_list("pk", "name", "team"))
     seen = frozenset(key for key, _, team in rows if current().seen is None or team in teams)
-    hidden = {name: key for key, name, _ in rows if key not in seen}
+    hidden = {key: name for key, name, _ in rows if key not in seen}
     return Known(seen, hidden, frozenset(key for key, _, _ in rows))
 
 

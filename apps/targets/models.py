@@ -3,7 +3,7 @@ from typing import Any
 from django.db import models
 from django.utils import timezone
 
-from apps.accounts.visibility import VisibleManager, team_of_new_rows
+from apps.accounts.visibility import VisibleManager, once, team_of_new_rows
 from engine.drivers import is_local, privileges_of
 from engine.parameters import Privilege, build
 from engine.target import Node as EngineNode
@@ -11,6 +11,22 @@ from engine.target import Target as EngineTarget
 from engine.target.connection import Connection
 
 LOOK_EVERY = 5.0  # seconds
+
+
+def has_namesake(model: Any) -> models.Exists:
+    """The condition that another row has the name of this service or experiment."""
+    same = model._base_manager.filter(name=models.OuterRef("name"))
+    return models.Exists(same.exclude(pk=models.OuterRef("pk")))
+
+
+def qualified_names(model: Any) -> dict[int, str]:
+    """Returns `ENVIRONMENT/NAME` by key, for the services or experiments with a namesake. A request asks once."""
+
+    def find() -> dict[int, str]:
+        rows = model._base_manager.filter(has_namesake(model)).values_list("pk", model.ENVIRONMENT, "name")
+        return {key: f"{environment}/{name}" for key, environment, name in rows}
+
+    return once((qualified_names, model), find)
 
 
 class Environment(models.Model):
@@ -74,7 +90,9 @@ class Target(models.Model):
         ON = "on"
         OFF = "off"
 
-    name = models.CharField(max_length=100, unique=True)
+    ENVIRONMENT = "environment__name"  # for `apps.targets.names`
+
+    name = models.CharField(max_length=100)
     kind = models.CharField(max_length=40)
     environment = models.ForeignKey(Environment, on_delete=models.PROTECT, related_name="targets")
     description = models.TextField(blank=True)
@@ -185,10 +203,16 @@ class Target(models.Model):
     objects = VisibleManager()
 
     class Meta:
-        ordering = ["name"]
+        ordering = ["name", "pk"]
+        constraints = [models.UniqueConstraint(fields=["name", "environment"], name="name_in_environment")]
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def label(self) -> str:
+        """Its name, with its environment if it has a namesake. Lists show this, and `names.find_row` takes it."""
+        return qualified_names(Target).get(self.pk, self.name)
 
     def to_engine(self) -> EngineTarget:
         return EngineTarget(

@@ -1,11 +1,19 @@
-"""What the name of a service or an experiment means. Each is unique only within its environment."""
+"""What the name of a service or an experiment means. Each is unique only within its environment.
 
+The engine knows services by their names alone, so no environment may use two services of one name.
+"""
+
+from collections.abc import Collection, Iterable
 from typing import Any
 
-from django.db.models import F, Q, QuerySet
+from django.apps import apps
+from django.db.models import Exists, F, OuterRef, Q, QuerySet, Subquery
 
-from apps.targets.models import Target
+from apps.accounts.visibility import all_that_is_seen
+from apps.targets.models import Target, has_namesake
 from engine.errors import BadInput, Problem
+
+MAX_ENVIRONMENT = 100  # characters of its name
 
 
 def find_row(rows: QuerySet[Any], text: str, environment: str = "", where: str = "") -> Any:
@@ -15,11 +23,10 @@ def find_row(rows: QuerySet[Any], text: str, environment: str = "", where: str =
     Raises BadInput at the field `where` if several rows have the name.
     """
     text = text.replace("\0", "")
-    path = "environment__name" if rows.model is Target else "target__environment__name"
-    rows = rows.annotate(place=F(path)).order_by("place")
+    rows = rows.annotate(place=F(rows.model.ENVIRONMENT)).order_by("place")
     rows = rows.filter(place=environment) if environment else rows
     meant = Q(name=text)
-    for i in (i for i, character in enumerate(text) if character == "/"):
+    for i in (i for i, character in enumerate(text[: MAX_ENVIRONMENT + 1]) if character == "/"):
         meant |= Q(place=text[:i], name=text[i + 1 :])
     found = list(rows.filter(meant))
     found = [row for row in found if row.name == text] or found
@@ -36,3 +43,84 @@ def find_service(text: str, environment: str = "", where: str = "service") -> Ta
         place = f" in {environment}" if environment else ""
         raise BadInput([Problem(where, f"Unknown service “{text}”{place}.")])
     return service
+
+
+def services_in(
+    environment: str, names: Collection[str] | None = None, rows: QuerySet[Target] | None = None
+) -> dict[str, Target]:
+    """Returns the visible services that these names, or all names, mean in an environment.
+
+    That is its own service, else the only one of the name, else the one that the environment already uses.
+    A hidden service still has its name, so that the name never falls to a namesake.
+    """
+    rows = Target.objects.all() if rows is None else rows
+    rows = rows if names is None else rows.filter(name__in=names)
+    own = Q(environment__name=environment)
+    is_taken = Exists(Target._base_manager.filter(own, name=OuterRef("name")))
+    found: list[Any] = list(rows.filter(own | ~is_taken).annotate(is_open=has_namesake(Target) & ~is_taken))
+    used = _Uses().of(environment) if environment and any(row.is_open for row in found) else set()
+    return {row.name: row for row in found if not row.is_open or row.pk in used}
+
+
+def keys_in(environment: str, names: Collection[str] | None = None) -> dict[str, int]:
+    """Returns the keys of `services_in`."""
+    rows = Target.objects.only("name")
+    return {name: row.pk for name, row in services_in(environment, names, rows).items()}
+
+
+def distinct_names(environment: str) -> dict[int, str]:
+    """Returns a name for the key of each visible service. Only a namesake elsewhere has its environment in it."""
+    meant = {key: name for name, key in keys_in(environment).items()}
+    rows = Target.objects.values_list("pk", "environment__name", "name")
+    return {key: meant.get(key) or f"{place}/{name}" for key, place, name in rows}
+
+
+def refuse_namesakes() -> None:
+    """Raises BadInput if an environment uses two services of one name. Call it after a change, in its transaction."""
+    if not Target._base_manager.filter(has_namesake(Target)).exists():
+        return
+    uses = _Uses()
+    for environment in sorted({place for place, _ in uses.services.values()}):
+        places: dict[str, str] = {}
+        for place, name in sorted(uses.services[key] for key in uses.of(environment)):
+            if places.setdefault(name, place) != place:
+                with all_that_is_seen():
+                    shown = f"named “{name}”" if Target.objects.filter(name=name).exists() else "of one name"
+                why = f"{environment} would use two services {shown}, in {places[name]} and {place}."
+                remedy = (
+                    "Rename one, or remove the dependency, journey or experiment that links the environments."
+                )
+                raise BadInput([Problem("", f"{why} {remedy}")])
+
+
+class _Uses:
+    """The references between the services of all teams. The other apps import this one, so their models are looked up."""
+
+    def __init__(self) -> None:
+        rows = Target._base_manager.values_list("pk", "environment__name", "name")
+        self.services: dict[int, tuple[str, str]] = {key: (place, name) for key, place, name in rows}
+        self._arrows = list(Target.depends_on.through.objects.values_list("from_target", "to_target"))
+        journeys = apps.get_model("journeys.Journey")._base_manager.values_list("target", "services")
+        self._of_journeys = [(own, key) for own, named in journeys for key in named.values()]
+        versions = apps.get_model("experiments.ExperimentVersion")._base_manager
+        newest = versions.filter(experiment=OuterRef("pk")).order_by("-number").values("references")[:1]
+        experiments = apps.get_model("experiments.Experiment")._base_manager.filter(archived=False)
+        self._of_experiments = [
+            (own, key)
+            for own, references in experiments.values_list("target", Subquery(newest))
+            for key in (references or {}).get("services", {}).values()
+        ]
+
+    def of(self, environment: str) -> set[int]:
+        """Returns its own services, all that the map connects to them, and what its runs would name besides."""
+        own = {key for key, (place, _) in self.services.items() if place == environment}
+        used, both_ways = set(own), [*self._arrows, *((to, start) for start, to in self._arrows)]
+        while more := _ends(both_ways, used) - used:
+            used |= more
+        used |= _ends(self._of_experiments, own)
+        used |= _ends([*self._arrows, *self._of_journeys], used)
+        return used & self.services.keys()
+
+
+def _ends(arrows: Iterable[tuple[int, int]], starts: Collection[int]) -> set[int]:
+    return {end for start, end in arrows if start in starts}

@@ -14,6 +14,7 @@ from apps import rights
 from apps.audit import versions
 from apps.rights import By
 from apps.targets import backends, guard_rails, uses
+from apps.targets.dependencies import all_named as all_named
 from apps.targets.dependencies import complete as complete
 from apps.targets.dependencies import dependent_keys as dependent_keys
 from apps.targets.dependencies import dependents as dependents
@@ -214,16 +215,20 @@ def _privileges(described: EngineTarget, instance: Target | None) -> list[Privil
     return taken + [Privilege("logs", "secret", path) for path in described.log_files if path not in allowed]
 
 
-def register(documents: Iterable[object], by: str = "", *, may_break: bool = True) -> list[Target]:
-    """Adds services, or changes those whose names exist; those that others depend on first.
+def register(
+    documents: Iterable[object], by: By = "", *, may_break: bool = True, environment: str = ""
+) -> list[Target]:
+    """Adds services, or changes those whose names exist in their environment; those that others depend on first.
 
+    `environment` replaces that of each document. No service is ever moved.
     Their journeys are added or changed last, since they may name each other. Raises BadInput at the first invalid one.
     """
     saved, journeys = [], []
     for document in needed_first(list(documents)):
-        name = document.get("name") if isinstance(document, Mapping) else None
-        known = Target.objects.filter(name=name).first()
-        listed = document.get("journeys") if isinstance(document, Mapping) else None
+        known = listed = None
+        if isinstance(document, Mapping):
+            document = {**document, "environment": environment} if environment else document
+            known, listed = _find_registered(document), document.get("journeys")
         if isinstance(listed, list) and all(isinstance(journey, Mapping) for journey in listed):
             saved.append(
                 save_target({**document, "journeys": None}, instance=known, by=by, may_break=may_break)
@@ -234,6 +239,18 @@ def register(documents: Iterable[object], by: str = "", *, may_break: bool = Tru
     for (target, listed), save_journeys in product(journeys, WITH_JOURNEYS):
         save_journeys(target, listed, by, False)
     return saved
+
+
+def _find_registered(document: Json) -> Target | None:
+    """A document without an environment means the only service of its name."""
+    name, environment = (
+        str(document.get(key) or "").replace("\0", "").strip() for key in ("name", "environment")
+    )
+    same = Target.objects.filter(name=name)
+    found: list[Target] = list(same.filter(environment__name=environment) if environment else same)
+    if len(found) > 1:
+        raise BadInput([Problem("environment", f"“{name}” exists in several environments. Say which one.")])
+    return found[0] if found else None
 
 
 def delete_target(target: Target, by: By = "") -> None:

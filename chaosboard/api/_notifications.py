@@ -11,6 +11,7 @@ from apps.notifications.event_kinds import Event
 from apps.notifications.forms import RouteForm
 from apps.notifications.models import Delivery, Route
 from apps.notifications.providers import AddressForm, Provider, provider_of, unused_fields
+from apps.targets.names import find_service
 from chaosboard.api.answers import VERSION, Listed, Page, body, request_schema, take_version
 from chaosboard.api.lists import page_or_all
 from engine.errors import BadInput, Problem
@@ -50,7 +51,7 @@ class DestinationInfo(Schema):
 
     @staticmethod
     def resolve_services(route: Route) -> list[str]:
-        return [target.name for target in route.targets.all()]
+        return [target.label for target in route.targets.all()]
 
     @staticmethod
     def resolve_environments(route: Route) -> list[str]:
@@ -111,9 +112,11 @@ def _save(route: Route, given: Json) -> Route:
     form.data = {**form.initial, **given}
     if given.get("url") and form.data.get("provider") in (Provider.EMAIL, Provider.PAGERDUTY):
         form.data = {**form.data, "provider": Provider.OTHER}  # their forms have no URL
-    for key, name in (("services", "targets"), ("environments", "environments"), ("team", "team")):
-        if key in given and name in form.fields:
-            form.data = {**form.data, name: given[key]}
+    if "services" in given:
+        keys = [find_service(str(name), where="services").pk for name in given["services"]]
+        form.data = {**form.data, "targets": keys}
+    for name in ("environments", "team"):
+        if name in given and name in form.fields:
             form.fields[name].to_field_name = "name"  # type: ignore[attr-defined]  # each selects rows
     if "team" in given:
         teams.named(given["team"])  # the form has no such field where there is nothing to choose

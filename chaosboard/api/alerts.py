@@ -6,11 +6,14 @@ from typing import Any
 from django.http import HttpRequest
 from ninja import Router, Schema
 
+from apps.accounts.visibility import everything
 from apps.runs import services
 from apps.runs.controls import interventions
 from apps.runs.models import Run
 from apps.targets import hidden
+from apps.targets.names import keys_in
 from apps.targets.ownership import alert_filter
+from apps.targets.ownership.alerts import namesake_filter
 from apps.targets.services import watched_by
 from chaosboard.api.answers import body, request_schema
 from engine import alerts as _alerts
@@ -56,9 +59,11 @@ def receive(request: HttpRequest, abort: bool = True) -> Any:
         isinstance(alert, dict) and isinstance(alert.get("labels", {}), dict) for alert in alerts
     ):
         raise BadInput([Problem("alerts", "must be a list of alerts, as Alertmanager sends them")])
-    sightings = [_alerts.of_webhook(alert) for alert in alerts if alert.get("status") in STATES]
+    received = [_alerts.of_webhook(alert) for alert in alerts if alert.get("status") in STATES]
     aborted = []
     for run in Run.objects.filter(state__in=Run.ACTIVE).select_related("target", "version"):
+        is_of_namesake = namesake_filter(run.target)
+        sightings = [alert for alert in received if not is_of_namesake(alert["labels"])]
         involved, expect = _services_of(run), _expectations(run)
         subjects = [_alerts.Subject.of(service) for service in involved]
         scope = _alerts.Scope(subjects, dict(expect.alert_labels or ()), bool(expect.no_alerts))
@@ -129,5 +134,7 @@ def _services_of(run: Run) -> list[Mapping[str, Any]]:
 def _neutral_names(run: Run, names: list[str]) -> dict[str, str]:
     """Alerts of another team's service get its neutral name, since their own may name it. The others get ""."""
     with hidden.as_team_of(run.target):
-        keys = hidden.known().hidden
-    return {name: f"of {hidden.neutral(keys[name])}" if name in keys else "" for name in names}
+        unseen = hidden.known().hidden
+    with everything():
+        keys = keys_in(run.target.environment.name, names)
+    return {name: f"of {hidden.neutral(keys[name])}" if keys.get(name) in unseen else "" for name in names}

@@ -17,6 +17,7 @@ from apps.assessments.shared_links import create_link
 from apps.reports.services import take_back
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets.models import Target
+from apps.targets.names import find_row
 from chaosboard.api.answers import Listed, Page, body, optional_body, request_schema, response_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.lists import page_or_all
@@ -196,7 +197,7 @@ def begin(request: HttpRequest, pk: int) -> Any:
 @router.get("/assessments", response=Assessments, summary="List assessments, newest first")
 def index(request: HttpRequest, asked: Query[Page], service: str = "") -> Any:
     rows = _all().defer("plan", "report")
-    rows = rows.filter(target__name=service.replace("\0", "")) if service else rows
+    rows = rows.filter(target=find_row(Target.objects.all(), service, where="service")) if service else rows
     return page_or_all(request, Assessments, rows, asked, "target__name", "created_by")
 
 

@@ -33,6 +33,7 @@ DOCUMENT = {
         "required": True,
         "description": (
             "The experiment as YAML or JSON, depending on the content type. "
+            "If its service has a namesake, write `target: ENVIRONMENT/NAME`. "
             "Chaos Toolkit, Litmus and Chaos Mesh experiments are converted. "
             "Comments in the returned YAML list what was not carried over."
         ),
@@ -48,6 +49,7 @@ class ExperimentSummary(Schema):
     id: int
     name: str
     target: str = Field(alias="target.name")
+    environment: str = Field(alias="target.environment.name")
     version: int | None = Field(alias="newest_number")
     archived: bool
     problem: str = Field(description="why it can't run; empty if it is valid")
@@ -114,7 +116,7 @@ class Plan(Schema):
 
 @router.get("", response=Experiments, summary="Experiments, by name")
 def index(request: HttpRequest, asked: Query[Page]) -> Any:
-    rows = Experiment.objects.filter(archived=False).select_related("target")
+    rows = Experiment.objects.filter(archived=False).select_related("target__environment")
     return page_or_all(request, Experiments, rows, asked, "name", "target__name", prepare=with_last_runs)
 
 

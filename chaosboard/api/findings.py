@@ -11,6 +11,7 @@ from apps.assessments import finding_list, services
 from apps.assessments.models import Finding as Row
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets.models import Target
+from apps.targets.names import find_row
 from chaosboard.api.answers import Listed, Page, body, request_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.assessments import DATA_LOSS, STARTED, allows_data_loss, started
@@ -134,9 +135,10 @@ def index(
 ) -> Any:
     finding_list.catch_up()
     rows = ALL.all() if state == "all" else ALL.filter(state=state)
-    rows = rows.filter(target__name=entry.replace("\0", "")) if entry else rows
+    rows = rows.filter(target=find_row(Target.objects.all(), entry, where="entry")) if entry else rows
     if service:
-        rows = rows.filter(service__in=Target.objects.filter(name=service.replace("\0", "")))
+        found = find_row(Target.objects.all(), service, where="service")
+        rows = rows.filter(service=found) if found else rows.none()
     rows = rows.filter(assignee__username=assignee.replace("\0", "")) if assignee else rows
     return page_or_all(request, Findings, rows, asked, "target__name")
 

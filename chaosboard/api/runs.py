@@ -137,7 +137,9 @@ def _all() -> QuerySet[Run]:
 @router.get("", response=Runs, summary="List runs, newest first, with the filters of the page")
 def index(request: HttpRequest, asked: Query[RunFilter], before: int | None = None, limit: Limit = 50) -> Any:
     wanted = {name: "yes" if value is True else value or "" for name, value in asked.model_dump().items()}
-    rows = filters.Filter(**wanted).rows().filter(archived=bool(wanted["archived"]))
+    if (chosen := filters.Filter(**wanted)).problem:
+        raise BadInput([Problem("", chosen.problem)])
+    rows = chosen.rows().filter(archived=bool(wanted["archived"]))
     page = filters.page(rows, before, size=limit)
     results.backfill_impact(page.runs)
     return {"runs": filters.with_tags(page.runs)}

@@ -55,7 +55,7 @@ SCHEDULE = request_schema(_PROPERTIES, ["cron"])
 class ScheduleInfo(Schema):
     id: int
     version: int
-    experiment: str = Field(alias="experiment.name")
+    experiment: str = Field(alias="experiment.label")
     cron: str
     words: str
     timezone: str
@@ -64,7 +64,7 @@ class ScheduleInfo(Schema):
     window: str
     busy: str
     delay: str
-    service: str = Field(alias="experiment.target.name")
+    service: str = Field(alias="experiment.target.label")
     application: int | None = Field(description="the id of the application whose tests it runs, or null")
     assesses: Chosen | None = Field(
         description="the options of its assessments; null where it runs an experiment or an application's tests"

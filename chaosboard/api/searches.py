@@ -7,6 +7,7 @@ from ninja import Field, Router, Schema, Status
 from apps.experiments.models import Experiment
 from apps.searches import progress, services
 from apps.searches.models import Search
+from apps.targets.names import find_row
 from chaosboard.api.answers import body, request_schema
 from engine.errors import BadInput, Problem
 
@@ -58,7 +59,9 @@ def begin(request: HttpRequest) -> Any:
     asked = body(request)
     if unknown := sorted(set(asked) - {"experiment", "runs", "seed"}):
         raise BadInput([Problem(unknown[0], "unknown key; there are: experiment, runs, seed")])
-    experiment = Experiment.objects.filter(name=str(asked.get("experiment")), archived=False).first()
+    experiment = find_row(
+        Experiment.objects.filter(archived=False), str(asked.get("experiment")), where="experiment"
+    )
     if experiment is None:
         raise BadInput(
             [Problem("experiment", "Unknown experiment. Enter the name of an existing experiment.")]

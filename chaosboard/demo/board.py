@@ -20,6 +20,7 @@ from apps.runs.models import Run
 from apps.runs.pages.bulk_actions import archive
 from apps.runs.services import request_run
 from apps.targets.models import Target
+from apps.targets.names import find_service
 from apps.targets.services import register as register
 from chaosboard.demo import _sentinels
 from engine.assessment.plan_parts import DEFECTS, Options
@@ -50,7 +51,7 @@ def experiment_for(system: str) -> Experiment:
     name = text.split("name:", 1)[1].splitlines()[0].strip()
     target = load(text)[0]["target"]
     earlier = Experiment.objects.filter(created_by=BY, target__name=target, name__startswith=name).first()
-    own_name = earlier.name if earlier else free_name(name)  # a user's experiment may have the usual name
+    own_name = earlier.name if earlier else free_name(name, find_service(target))  # a user may have taken it
     return save_experiment(text.replace(name, json.dumps(own_name), 1), by=BY, instance=earlier)
 
 

@@ -50,7 +50,7 @@ HURTS = ToolAnnotations(read_only_hint=False, destructive_hint=True, open_world_
 
 Connect = Callable[[Context], httpx.AsyncClient]
 Search = Annotated[str, Field(description="part of a name; empty for all")]
-Document = Annotated[str, Field(description="an experiment as YAML")]
+Document = Annotated[str, Field(description="an experiment as YAML; its target may be ENVIRONMENT/NAME")]
 Id = Annotated[int, Field(description="the id in the list")]
 Confirm = Annotated[str, Field(description="the environment's name, if it requires confirmation")]
 Version = Annotated[str, Field(description="of the application under test; may be empty")]

@@ -50,7 +50,7 @@ def involved_in(run: Run) -> list[Involved]:
     """With the names that the services had then. A run of a single service stores none."""
     if involved := run.involved_services():
         return list(involved)
-    (own,) = of_services([run.target.name])
+    (own,) = of_services([run.target.name], environment=run.target.environment.name)
     return [own | {"name": run.target_document.get("name", own["name"])}]
 
 

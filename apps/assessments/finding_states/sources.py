@@ -116,6 +116,6 @@ def _show(row: Finding, source: Source) -> None:
     row.seen_at = (source.run.finished_at if source.run else None) or source.seen_at
     # The veil never hides the first service, so that must be the one whose team reads the row.
     first = [each for each in source.involved if each["key"] == row.target_id] or of_services(
-        [row.target.name]
+        [row.target.name], environment=row.target.environment.name
     )
     row.involved = [*first, *(each for each in source.involved if each not in first)]

@@ -81,7 +81,10 @@ def _join(experiment: Experiment, by: By | None, application: Target | None = No
 
 def _risks_data(experiment: Experiment) -> bool:
     version = experiment.current
-    return bool(version and risk.risks_to_confirm(outgoing.bound(version.to_engine()), experiment.target))
+    return bool(
+        version
+        and risk.risks_to_confirm(outgoing.bound(version.to_engine(), experiment.target), experiment.target)
+    )
 
 
 def _entries_of(experiment: Experiment) -> list[Target]:

@@ -91,7 +91,9 @@ def find_risks(tests: Iterable[ListedTest]) -> list[risk.Risk]:
     return [
         found
         for version in basis.current_versions(runnable).values()
-        for found in risk.risks_to_confirm(outgoing.bound(version.to_engine()), version.experiment.target)
+        for found in risk.risks_to_confirm(
+            outgoing.bound(version.to_engine(), version.experiment.target), version.experiment.target
+        )
     ]
 
 
@@ -126,7 +128,7 @@ def _plan_experiments(
 def _with_services(involved: Sequence[Involved], keys: set[int | None]) -> list[Involved]:
     """Adds the services of tests that the application's plan does not name."""
     missing = Target.objects.filter(pk__in=keys - {service["key"] for service in involved})
-    return [*involved, *(service for row in missing for service in of_services([row.name]))]
+    return [*involved, *(of_services([row.name], environment=row.environment.name)[0] for row in missing)]
 
 
 def _with_experiments(service: Involved, tests: Sequence[ListedTest]) -> Involved:

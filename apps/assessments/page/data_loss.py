@@ -4,6 +4,7 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 
 from apps.targets.models import Target
+from apps.targets.names import services_in
 from engine.assessment import Plan
 from engine.assessment.plans.data_loss import ALLOW, NeedsConsent
 
@@ -22,7 +23,7 @@ def question(request: HttpRequest, error: NeedsConsent, back: str) -> HttpRespon
     return render(request, "assessments/data_loss.html", context)
 
 
-def find_unmarked(plan: Plan) -> list[Target]:
+def find_unmarked(plan: Plan, entry: Target) -> list[Target]:
     """Returns the services that get more tests if they are marked as stateless."""
     names = {gap.unmarked for gap in plan.not_tested}
-    return list(Target.objects.filter(name__in=names, stateless=False).order_by("name"))
+    return [row for row in services_in(entry.environment.name, names).values() if not row.stateless]

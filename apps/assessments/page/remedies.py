@@ -7,6 +7,7 @@ from django.urls import reverse
 
 from apps.targets import access
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 from engine.assessment import NotTested
 from engine.assessment.plan_parts import DEPENDENCY, DRIVER, JOURNEY, SETTINGS
 from engine.assessment.plans import data_loss
@@ -41,7 +42,7 @@ def explained(group: Gaps) -> Explanation:
 
 def remedies(rows: Sequence[NotTested], entry: Target) -> list[tuple[Gaps, list[Button]]]:
     others = {gap.service for gap in rows if gap.action in TABS} - {entry.name}
-    keys = dict(Target.objects.filter(name__in=others).values_list("name", "pk")) | {entry.name: entry.pk}
+    keys = keys_in(entry.environment.name, others) | {entry.name: entry.pk}
     remote = access.remote_services(entry) if any(gap.action == DRIVER for gap in rows) else {}
     names = {row.name for row in remote}
     return [(group, list(_buttons(group, entry, keys, names))) for group in by_remedy(rows)]

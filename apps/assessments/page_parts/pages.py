@@ -86,7 +86,7 @@ def live_calls(assessment: Assessment, run: Run) -> dict[str, object]:
 
 
 def _single_calls(assessment: Assessment, report: result.Report, every: Sequence[Card]) -> dict[str, object]:
-    found = page.traced.call_findings(assessment.target.name, ((card.finding, card.row) for card in every))
+    found = page.traced.call_findings(assessment.target.label, ((card.finding, card.row) for card in every))
     run = page.traced.tracing_run(assessment)
     return {
         "traced": [call for call in report.calls if call.results],

@@ -11,7 +11,7 @@ from apps.reports.charts import Chart, charts
 from apps.reports.page import outgoing_calls
 from apps.reports.traces import Trace
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets.pages import colors
 from engine.assessment import kinds, rules
 from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import Finding
@@ -33,8 +33,10 @@ def drawings(
 ) -> dict[str, Drawing]:
     """By the key of each finding whose run still has its events. No chart has the requests whose single call failed."""
     first = [finding for finding in findings if finding.run.isdecimal() and finding.question != CALLS][:most]
-    runs = Run.objects.select_related("version__experiment", "target").in_bulk({f.run for f in first})
-    drawn, service_tones = {}, colors.tones()
+    runs = Run.objects.select_related("version__experiment", "target__environment").in_bulk(
+        {f.run for f in first}
+    )
+    drawn, service_tones = {}, colors.tones(next(iter(runs.values())).target) if runs else {}
     for pk, run in runs.items():
         run.is_public = is_public
         result = contents.report(run)

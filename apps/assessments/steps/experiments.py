@@ -25,8 +25,11 @@ MAX_NAME = 190  # characters, which leaves room for a number
 
 def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
     """Each assessment of the entry service uses the same one for this step. Raises BadInput."""
-    with remembered(list(renamed.present_names(assessment).values()) if step.key in OF_ALL_ARROWS else ()):
-        definition, target = check(step.document)
+    environment = assessment.target.environment.name
+    names = list(renamed.present_names(assessment).values()) if step.key in OF_ALL_ARROWS else ()
+    with remembered(names, environment):
+        definition, target = check(step.document, environment=environment)
+    renamed.refuse_namesakes(assessment, step, target)
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
         title = veiled.shown(step.document["name"], involved)
@@ -66,7 +69,7 @@ def _stored(target: Target, origin: str, name: str, definition: Definition, by: 
     name, own = name[:MAX_NAME], {"target": target, "origin": origin, "archived": True}
     experiment: Experiment = Experiment.objects.filter(**own).first() or Experiment(**own, created_by=by)
     if not re.fullmatch(rf"{re.escape(name)}( \d+)?", experiment.name):
-        experiment.name = free_name(name)
+        experiment.name = free_name(name, target)
         experiment.save()
     document = definition.to_document()
     document["name"] = name

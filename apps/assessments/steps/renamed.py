@@ -9,6 +9,7 @@ from apps.runs.visibility.involved import Involved
 from apps.targets.documents import references
 from apps.targets.models import Target
 from engine.assessment import Step
+from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 
 # The keys of a result whose values are names of services
@@ -36,6 +37,14 @@ def with_present_names(assessment: Assessment, step: Step) -> Step:
         dependency=names.get(step.dependency, step.dependency),
         document=references.follow(step.document, keys).document,
     )
+
+
+def refuse_namesakes(assessment: Assessment, step: Step, target: Target) -> None:
+    """Raises BadInput if a name in the step has passed to another service, after the planned one was deleted or moved."""
+    planned = _keys(assessment)
+    for name, key in references.find_keys(step.document, target.environment.name)["services"].items():
+        if key and name in planned and key not in planned.values():
+            raise BadInput([Problem("", f"{name} was deleted or moved after the assessment began.")])
 
 
 def planned_names(assessment: Assessment, of_run: Mapping[str, int | None]) -> dict[str, str]:

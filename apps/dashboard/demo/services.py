@@ -35,16 +35,17 @@ def of_demo() -> QuerySet[Target]:
 
 def turn_on(documents: Sequence[TargetDocument]) -> None:
     """Registers the services of one system. Raises Refused rather than overwrite a user's service."""
-    names = [document["name"] for document in documents]
-    if taken := Target.objects.filter(name__in=names, demo="").first():
+    same = Target.objects.filter(name__in=[document["name"] for document in documents])
+    if taken := same.filter(demo="").first():
         raise Refused(
             f"Your own service is already called “{taken}”, and the demo needs that name.",
             "Rename that service, and restart the demo.",
         )
     try:
-        register(documents)
+        places = dict(same.values_list("name", "environment__name"))  # a user may have moved one
+        register({**one, "environment": places.get(one["name"], one.get("environment"))} for one in documents)
     finally:  # some may have been stored before an error
-        for service in Target.objects.filter(name__in=names):
+        for service in same.all():
             _switch(service, Target.Demo.ON)
 
 

@@ -1,7 +1,6 @@
 """The part of the editor's form that has the faults. Each fault of the experiment is one step."""
 
 from collections import defaultdict
-from collections.abc import Mapping
 from functools import cache, partial
 
 from django import forms
@@ -32,9 +31,7 @@ ALWAYS_SHOWN = ("-nodes", "-to", "-topology", "-links")
 class FaultSteps:
     """Adds the fields of the steps to `form`. `environments` has the environment of each service, by its name."""
 
-    def __init__(
-        self, form: forms.Form, draft: Draft, target: EngineTarget, environments: Mapping[str, str]
-    ) -> None:
+    def __init__(self, form: forms.Form, draft: Draft, target: EngineTarget, beside: list[str]) -> None:
         self.form, self.draft, self._target = form, draft, target
         service = cache(partial(service_of_step, target=target))
         self._service = service
@@ -43,7 +40,6 @@ class FaultSteps:
         self._reasons = cache(lambda name: faults_offered(service(name), outgoing=True))
         self._nodes = cache(lambda name, now: nodes_offered(service(name), now))
         self._topologies = cache(lambda name, now: topologies_offered(service(name), now))
-        beside = (name for name, place in environments.items() if place == target.environment)
         self._services = {"": target.name} | {name: name for name in beside if name != target.name}
 
     def add_fields(self, step: str) -> None:

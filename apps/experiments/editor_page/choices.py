@@ -5,10 +5,12 @@ import os
 from apps import parameters
 from apps.experiments.duties import duties_offered
 from apps.experiments.outgoing import MAX_ASKED
+from apps.targets.dependencies import find_beside
 from apps.targets.guard_rails import why_not_allowed
+from apps.targets.models import Target as Service
 from apps.targets.services import named
 from engine.drivers.outgoing import way_of
-from engine.errors import EngineError
+from engine.errors import BadInput, EngineError
 from engine.experiment.compatibility import why_not_compatible
 from engine.experiment.templates.promises import has_leader
 from engine.faults import REGISTRY as FAULTS
@@ -25,13 +27,21 @@ Choices = list[tuple[str, str]]
 COMMON_FAULTS = ("kill", "latency", "partition")
 
 
+def find_target(text: str, environment: str = "") -> Service | None:
+    """Returns the service that a select or an address names, or None if the name is unknown or ambiguous."""
+    try:
+        return find_beside(text, environment)
+    except BadInput:
+        return None
+
+
 @host_snapshot.taken()
 def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
     """For each fault: why no node supports it, or its environment refuses it; "" if neither.
 
     With `outgoing`, it is enough that a node supports it with `to`.
     """
-    reasons, registered = {}, named(target.name)
+    reasons, registered = {}, named(target.name, target.environment)
     outgoing = outgoing and _reaches_calls(target)
     is_local = all(node.control == "process" for node in target.nodes)
     for name, fault in FAULTS:
@@ -49,7 +59,7 @@ def _reaches_calls(target: Target) -> bool:
     """Without root or `exec`, a fault reaches only the calls to a dependency behind a link."""
     if os.geteuid() == 0 or any(way_of(node) != "link" for node in target.nodes[:MAX_ASKED]):
         return True
-    dependencies = filter(None, map(named, target.depends_on))
+    dependencies = filter(None, (named(name, target.environment) for name in target.depends_on))
     return any(node.upstream for dependency in dependencies for node in dependency.nodes.all())
 
 
@@ -60,7 +70,7 @@ def needs_destination(fault: str, target: Target) -> bool:
 
 def service_of_step(name: str, target: Target) -> Target:
     """Returns the service that a fault names, or else the target."""
-    other = named(name) if name else None
+    other = named(name, target.environment) if name else None
     return other.to_engine() if other else target
 
 

@@ -19,12 +19,14 @@ from apps.experiments.editor_page.choices import (
     default_destination,
     default_nodes,
     faults_offered,
+    find_target,
     nodes_offered,
     service_of_step,
     takes_destination,
 )
 from apps.experiments.editor_page.watched_draft import compared
 from apps.targets.applications import objectives
+from apps.targets.services import named
 from engine import alerts
 from engine.errors import Problem
 from engine.experiment import DEPENDENTS, STEP_KEYS
@@ -182,10 +184,11 @@ class Draft:
 
     def aim(self, target: Target, previous: Target | None = None) -> None:
         """Selects a target. Only what was a default for the `previous` one changes."""
-        limit = "expect_users_recover_within"
+        limit, row = "expect_users_recover_within", named(target.name, target.environment)
+        label = row.label if row else target.name
         if not self.base and self.values.get(limit) == _usual_outage(self.values.get("drawn_for", "")):
-            self.values[limit] = _usual_outage(target.name)
-        self.values["target"] = self.values["drawn_for"] = target.name
+            self.values[limit] = _usual_outage(label)
+        self.values["target"] = self.values["drawn_for"] = label
         if not self.values.get("probe") or (previous and self._has_usual_probe(previous)):
             self.values["probe"] = _usual_probe(target)
         offered = dict(nodes_offered(target, ""))
@@ -234,7 +237,7 @@ class Draft:
                 self.values[to] = self._before(step, "to") or default_destination(kind, service)
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
         if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
-            allowed = objectives.of_service(target.name).lost_writes or 0
+            allowed = objectives.of_service(named(target.name, target.environment)).lost_writes or 0
             self.values["expect_lost_writes"] = str(allowed) if _counts_lost_writes(workload) else ""
 
     def _before(self, step: str, parameter: str) -> str:
@@ -336,7 +339,9 @@ class Draft:
         for service, of_kind in self.watched.items():
             self._places[f"steady_state.{len(states)}"] = watched_draft.prefix(service)
             states += deepcopy(watched_draft.steady_states(values, self.base, service, of_kind))
-        ticked = [name for name in self.watch if name != result["target"]]
+        qualified = find_target(result["target"]) if "/" in result["target"] else None
+        own = qualified.name if qualified else result["target"]
+        ticked = [name for name in self.watch if name != own]
         watch = watched_draft.watch(values, self.base, ticked, self.watched, states)
         for i, entry in enumerate(watch or ()):
             if isinstance(entry, dict):
@@ -458,7 +463,7 @@ def _usual_probe(target: Target) -> str:
 
 def _usual_outage(service: str) -> str:
     """The limit of a new experiment: the objective of the service's application, if there is one."""
-    downtime = objectives.of_service(service).downtime if service else None
+    downtime = objectives.of_service(find_target(service)).downtime if service else None
     return (
         units.show(min(downtime, MAX_DURATION), "duration")
         if downtime

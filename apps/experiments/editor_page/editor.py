@@ -10,6 +10,7 @@ from django.http import QueryDict
 from apps.experiments import following, foreign, newer_versions, services
 from apps.experiments._warnings import warnings
 from apps.experiments.editor_page import abort_conditions
+from apps.experiments.editor_page.choices import find_target
 from apps.experiments.editor_page.draft import MAX_STEPS, Draft
 from apps.experiments.editor_page.forms import EditorForm
 from apps.experiments.editor_page.link_preview import LinkPreview, preview_links
@@ -19,7 +20,6 @@ from apps.experiments.models import Experiment, ExperimentVersion
 from apps.experiments.timeline import Drawing, draw, sketch
 from apps.rights import By
 from apps.targets.models import Target
-from apps.targets.services import named
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment as Definition
 from engine.experiment import load, sizes
@@ -69,9 +69,10 @@ class Editor:
 
     @classmethod
     def cloned(cls, version: ExperimentVersion) -> "Editor":
-        service = version.service or version.document["target"]
-        name = services.free_name(version.experiment.name)
-        document = version.present_document | {"name": name, "target": str(service)}
+        service = version.service
+        name = services.free_name(version.experiment.name, service or version.experiment.target)
+        target = service.label if service else version.document["target"]
+        document = version.present_document | {"name": name, "target": target}
         return cls.filled(document, following.present_text(version))
 
     @classmethod
@@ -105,19 +106,19 @@ class Editor:
     def _settle(self, target: Target) -> None:
         """Adapts the draft to the selected service, and keeps what was entered for the previous one."""
         draft = self.draft
-        if (
-            draft.base and named(draft.base["target"]) is None
+        if draft.base and not find_target(
+            draft.base["target"]
         ):  # a file from elsewhere, or from before a rename
-            draft.base = _retarget(draft.base, target.name)
-        previous = named(draft.values.get("drawn_for", ""))
+            draft.base = _retarget(draft.base, target)
+        previous = find_target(draft.values.get("drawn_for", ""))
         if previous and previous != target:
             draft.keep_watching(watched_kinds(previous, draft.watch))
-        if draft.values.get("drawn_for") != target.name:
+        if draft.values.get("drawn_for") != target.label:
             draft.aim(target.to_engine(), previous.to_engine() if previous else None)
         draft.settle(target.to_engine())
         draft.watched = watched_kinds(target, draft.watch)
 
-    def retarget(self, service: str) -> None:
+    def retarget(self, service: Target) -> None:
         """Makes an imported experiment one for this service, and changes nothing else."""
         if self.mode == "form":
             name = self.draft.values["name"]
@@ -126,16 +127,21 @@ class Editor:
             return
         with suppress(BadInput):
             if isinstance(document := load(self.text)[0], dict):
-                self.text, self.problems = rewrite(self.text, document | {"target": service}), ()
+                self.text, self.problems = rewrite(self.text, document | {"target": service.label}), ()
 
     def convert(self) -> None:
         """Puts the YAML for an experiment of another tool, which was pasted, in the place of its text."""
         with suppress(BadInput):  # shown with the plan
-            if imported := foreign.read(self.text):
+            if imported := foreign.read(self.text, environment=self._environment):
                 self.text, self.converted = imported.to_yaml(), True
 
+    @property
+    def _environment(self) -> str:
+        """Where the YAML's bare `target` is looked up first."""
+        return self.instance.target.environment.name if self.instance else ""
+
     def target(self) -> Target | None:
-        return named(self.draft.values.get("target", ""))
+        return find_target(self.draft.values.get("target", ""))
 
     def to_yaml(self) -> None:
         if self.mode == "form":
@@ -154,7 +160,9 @@ class Editor:
         except BadInput as error:
             self.problems = error.problems
             return
-        self.mode, self.draft = "form", Draft.of(definition.to_document())
+        target = find_target(definition.target, self._environment)
+        labeled = definition.to_document() | {"target": target.label if target else definition.target}
+        self.mode, self.draft = "form", Draft.of(labeled)
         self.draft.values["name"] = str(name or "")
         self.text = services.seal_yaml(self.text, definition)
 
@@ -216,7 +224,7 @@ class Editor:
         except BadInput:
             return None, None
         name = document.get("target") if isinstance(document, dict) else None
-        return document, named(str(name or ""))
+        return document, find_target(str(name or ""), self._environment)
 
     def _link_preview(self, document: Any, target: Target) -> LinkPreview:
         preview = preview_links(document, target)
@@ -230,7 +238,7 @@ class Editor:
             if self.mode == "yaml":
                 if self.problems:
                     raise BadInput(self.problems)
-                return _planned(*services.check(*load(self.text)))
+                return _planned(*services.check(*load(self.text), environment=self._environment))
             if not self.draft.values.get("target"):
                 return {"unbegun": True}  # a new form, still empty
             document, problems = self.draft.document()
@@ -297,11 +305,13 @@ def _once(problems: Iterable[Problem]) -> Iterable[Problem]:
     return first.values()
 
 
-def _retarget(document: ExperimentDocument, service: str) -> ExperimentDocument:
+def _retarget(document: ExperimentDocument, service: Target) -> ExperimentDocument:
     """Puts `service` wherever the document names its target. Services that the file describes are left out."""
-    renaming = Renaming(lambda name: service if name == document["target"] else name, lambda _, node: node)
+    renaming = Renaming(
+        lambda name: service.name if name == document["target"] else name, lambda _, node: node
+    )
     kept = {key: part for key, part in document.items() if key != "targets"}
-    return cast("ExperimentDocument", renaming.apply(kept))
+    return cast("ExperimentDocument", renaming.apply(kept) | {"target": service.label})
 
 
 def drawing_of(definition: Definition, target: Target) -> Drawing:
@@ -312,4 +322,4 @@ def drawing_of(definition: Definition, target: Target) -> Drawing:
 def current_document(experiment: Experiment) -> ExperimentDocument:
     """Returns the newest document, with the present names of its services and nodes."""
     version = experiment.current
-    return {**(version.present_document if version else {}), "target": experiment.target.name}
+    return {**(version.present_document if version else {}), "target": experiment.target.label}

@@ -11,6 +11,7 @@ from apps.experiments.editor_page._fault_steps import FaultSteps
 from apps.experiments.editor_page._field_texts import TEXTS
 from apps.experiments.editor_page._selects import REDRAW, OfferSelect
 from apps.experiments.editor_page.choices import (
+    find_target,
     probes_offered,
     workloads_offered,
 )
@@ -48,10 +49,10 @@ class EditorForm(forms.Form):
             required=False,
             widget=forms.TextInput(attrs={"placeholder": "Leader failure under load", "autocomplete": "off"}),
         )
-        self._environments = dict(Target.objects.values_list("name", "environment__name"))
+        self._services = list(Target.objects.select_related("environment").only("name", "environment__name"))
         self.fields["target"] = forms.ChoiceField(
             label="service",
-            choices=[("", "Select a service"), *((name, name) for name in self._environments)],
+            choices=[("", "Select a service"), *((row.label, row.label) for row in self._services)],
             required=False,
             widget=forms.Select(attrs=REDRAW),
         )
@@ -107,10 +108,11 @@ class EditorForm(forms.Form):
         self.fields["load-command"].required = False
         for name, label in {"load-cwd": "directory", "load-env": "variables"}.items():
             self.fields[name].label = label
-        self._fault_steps = FaultSteps(self, self.draft, target, self._environments)
+        beside = [row.name for row in self._services if row.environment.name == target.environment]
+        self._fault_steps = FaultSteps(self, self.draft, target, beside)
         for step in self.draft.steps:
             self._fault_steps.add_fields(step)
-        self.watched = WatchedForm(named(target.name), self.draft)
+        self.watched = WatchedForm(named(target.name, target.environment), self.draft)
         self.fields.update(self.watched.fields(REDRAW))
 
     def _add_parameter_fields(self, name: str, registry: Any) -> None:
@@ -229,5 +231,5 @@ class EditorForm(forms.Form):
 
 
 def _target(name: str) -> EngineTarget | None:
-    target = named(name)
+    target = find_target(name)
     return target.to_engine() if target else None

@@ -12,6 +12,7 @@ from apps import parameters
 from apps.experiments.editor_page.draft import Draft
 from apps.experiments.editor_page.watched_draft import prefix
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 from apps.targets.services import dependents, named
 from engine.experiment import DEPENDENTS
 from engine.probes import REGISTRY as PROBES
@@ -76,7 +77,7 @@ class WatchedForm:
         """The services that are watched by name, and the first of those that could be."""
         left_out = {*(self.dependents if DEPENDENTS in self.draft.watch else ()), self.target.name}
         ticked = [name for name in self.draft.watch if name != DEPENDENTS and name not in left_out]
-        names = Target.objects.values_list("name", flat=True)[: MAX_OTHERS + len(left_out) + 1]
+        names = list(keys_in(self.target.environment.name))[: MAX_OTHERS + len(left_out) + 1]
         unticked = [name for name in names if name not in left_out and name not in ticked]
         self.more_others = len(unticked) > MAX_OTHERS
         shown = sorted([*ticked, *unticked[:MAX_OTHERS]])
@@ -125,7 +126,9 @@ def watched_kinds(target: Target, ticked: Iterable[str]) -> dict[str, str]:
     """The services that are watched where the names in `ticked` are ticked, and the kind of each."""
     names = list(ticked)
     services = dependents(target) if DEPENDENTS in names else []
-    services += [other for name in names if (other := named(name)) and other != target]
+    services += [
+        other for name in names if (other := named(name, target.environment.name)) and other != target
+    ]
     return {service.name: service.kind for service in services}
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from apps.journeys.services import with_journeys
 from apps.targets.applications import ServiceMap, members_of
 from apps.targets.dependencies import complete, dependent_keys, needed_by
-from apps.targets.models import Target
+from apps.targets.models import Target, qualified_names
 from engine.experiment import journeys
 from engine.target import WORKER
 
@@ -21,6 +21,8 @@ class Application:
     def __init__(self, wanted: Iterable[int], entry: Target | None = None) -> None:
         rows = Target.objects.filter(pk__in=members_of(entry.pk)) if entry else Target.objects.all()
         self.names = dict(rows.values_list("pk", "name"))
+        if not entry:
+            self.names |= {key: label for key, label in qualified_names(Target).items() if key in self.names}
         self._callers = {
             key: [caller for caller in callers if caller in self.names]
             for key, callers in needed_by().items()

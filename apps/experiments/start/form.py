@@ -148,9 +148,7 @@ class StartForm(forms.Form):
         keys = [int(key) for key in re.findall(r"[0-9]{1,18}", given.get("target", ""))[:2]]
         self.application = Application(keys, entry)
         self.service, self.called = self._selected(keys)
-        self.objectives = (
-            objectives.of_service(self.service.name) if self.service else objectives.Objectives()
-        )
+        self.objectives = objectives.of_service(self.service)
         self.defaults = dict(DEFAULTS)
         if self.action == FAILOVER:
             is_planned = given.get("fault") == ways.SWITCHOVER

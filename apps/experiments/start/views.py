@@ -82,11 +82,14 @@ def _recipe(form: StartForm) -> Recipe | None:
 def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpResponse:
     document = recipe.document(recipe.values["path"] or recipe.values["found"])
     if "editor" in request.POST:
-        named = document | {"name": services.free_name(document["name"])}
+        named = document | {
+            "name": services.free_name(document["name"], recipe.service),
+            "target": recipe.service.label,
+        }
         return open_editor(request, Definition.from_dict(named).to_document())
     definition = _rehearsed(recipe, document, request.user)
     if "save" in request.POST:
-        experiment = _saved(definition, request.user, form.list_entry)
+        experiment = _saved(definition, recipe.service, request.user, form.list_entry)
         return (
             as_tests.redirect_to_list(experiment, form.list_entry)
             if form.list_entry
@@ -95,17 +98,17 @@ def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpRespon
     verb = "Schedule" if "schedule" in request.POST else "Start"
     if question := risk.confirmation(request, definition, recipe.service, _address(form), verb):
         return question
-    experiment = _saved(definition, request.user, form.list_entry)
+    experiment = _saved(definition, recipe.service, request.user, form.list_entry)
     if "schedule" in request.POST:
         return redirect(reverse("schedules:add", query={"experiment": experiment.pk}))
     return redirect("runs:start", experiment.pk, preserve_request=True)
 
 
-def _saved(definition: Definition, by: By, application: Target | None) -> Experiment:
+def _saved(definition: Definition, service: Target, by: By, application: Target | None) -> Experiment:
     """The same choices lead to the same experiment, so that its runs can be compared."""
     document = definition.to_document()
     namesakes: Iterable[Experiment] = Experiment.objects.filter(
-        archived=False, name__startswith=definition.name
+        target=service, archived=False, name__startswith=definition.name
     )
     for earlier in namesakes:
         same = {**document, "name": earlier.name}
@@ -113,8 +116,10 @@ def _saved(definition: Definition, by: By, application: Target | None) -> Experi
             return earlier
         if earlier.current and without_waits(earlier.current.document) == without_waits(same):
             return services.save_experiment(same, by=by, instance=earlier)
-    named = {**document, "name": services.free_name(definition.name)}
-    return services.save_experiment(named, by=by, application=application)
+    named = {**document, "name": services.free_name(definition.name, service)}
+    return services.save_experiment(
+        named, by=by, application=application, environment=service.environment.name
+    )
 
 
 def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
@@ -133,7 +138,7 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
         near += [recipe.called.to_engine()] if recipe.called else []
         if obstacle := preflight.find(fault, parameters, target, near):
             raise Refused(obstacle.message, obstacle.remedy, fix=obstacle.fix)
-    return outgoing.bound(services.check(document, by=by)[0])
+    return outgoing.bound(*services.check(document, by=by, environment=recipe.service.environment.name))
 
 
 def _summary(form: StartForm, by: By) -> dict[str, object]:
@@ -158,7 +163,7 @@ def _summary(form: StartForm, by: By) -> dict[str, object]:
         "kills_leader": recipe.action == KILL
         and form.data["nodes"] == "leader"
         and can_fail_over(recipe.service),
-        "backends": backends.lines([recipe.service.name]),
+        "backends": backends.lines([recipe.service.name], recipe.service.environment.name),
         "notes": services.plan_notes(definition, recipe.service),
         "takes": limit(round(takes), "duration"),
     }

@@ -15,6 +15,7 @@ from apps.journeys.models import Journey
 from apps.runs.models import Injection, Run
 from apps.targets import services
 from apps.targets.models import Node, Target
+from apps.targets.names import keys_in
 from engine.errors import EngineError
 from engine.faults import Fault
 from engine.parameters import build
@@ -79,7 +80,7 @@ def reach_of(faults: list[Injected], pids: Pids = lambda service, node: ()) -> d
             neighbors = places.services_beside(service, node)
             indirect |= {key: run for key in neighbors if service in needed_by.get(key, ())}
         if fault and (to := fault.destination):
-            called = places.of_nodes(places.keys.get(to.name, 0))
+            called = places.of_nodes(places.key_of(to.name, service))
             called |= {places.address(service, address) for address in to.addresses}
             indirect |= dict.fromkeys([*dict(places.nodes_at(called)), *places.entries_at(called)], run)
         clients |= dict.fromkeys(places.entries_at(names), run)
@@ -118,8 +119,8 @@ class _Places:
     """Names each node by its addresses and processes, to find one that several services have registered."""
 
     def __init__(self, pids: Pids) -> None:
-        rows = list(Target.objects.values_list("pk", "name", "site", "entry"))
-        self.keys = {name: key for key, name, _, _ in rows}
+        rows = list(Target.objects.values_list("pk", "environment__name", "site", "entry"))
+        self._environments = {key: environment for key, environment, _, _ in rows}
         self.electors = _electors()
         self._sites = {key: site for key, _, site, _ in rows if site not in sites.here()}
         self._entries = {key: self.address(key, split_entry(entry)[0]) for key, _, _, entry in rows if entry}
@@ -141,6 +142,11 @@ class _Places:
     def address(self, service: int, address: str) -> object:
         host, _, port = address.lower().rpartition(":")
         return (self._sites.get(service) if host in ("localhost", "127.0.0.1", "[::1]") else host), port
+
+    @everything()  # type: ignore[untyped-decorator]  # it returns Any
+    def key_of(self, name: str, beside: int) -> int:
+        """Returns the key of the service that has this name in the environment of another one, or 0."""
+        return keys_in(self._environments.get(beside, ""), [name]).get(name, 0)
 
     def of_nodes(self, service: int, node: str | None = None) -> set[object]:
         chosen = (

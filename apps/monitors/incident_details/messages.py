@@ -13,6 +13,7 @@ from apps.notifications import folding
 from apps.notifications.event_kinds import About
 from apps.notifications.models import Severity
 from apps.notifications.services import has_routes, has_told, notify
+from apps.targets.models import Target, qualified_names
 from engine.formats.text import join
 
 MAX_NAMED = 5  # services
@@ -29,6 +30,7 @@ class Message(NamedTuple):
 def about(incident: Incident, name: str, what: str, news: str = "") -> Message:
     """While an experiment has an active fault there, an incident is no more than an information."""
     severity = Severity.CRITICAL if incident.status in OUTAGES else Severity.WARNING
+    name = qualified_names(Target).get(incident.target_id, name)
     title = f"{name} is {what}"
     cause = f"Run {incident.run_id}" if incident.run_id else "Not caused by an experiment"
     if incident.hurt:

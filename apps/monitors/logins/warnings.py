@@ -16,7 +16,7 @@ def warn() -> None:
         keys.append(f"login {row.pk} {(row.refusal or {})['since']}")
         notify(
             Severity.WARNING,
-            f"{row.target.name}: journey {row.name} is not checked, login refused",
+            f"{row.target.label}: journey {row.name} is not checked, login refused",
             f"{row.error}\nCheck the password, or unlock the account. Then select Try on the journey.",
             target=row.target_id,
             path=row.get_absolute_url(),

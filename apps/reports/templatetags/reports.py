@@ -9,7 +9,7 @@ from django.utils.safestring import SafeString
 
 from apps.reports import charts
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets.pages import colors
 from engine import kinds
 from engine.formats.text import bound
 from engine.judge.result import beyond_headline
@@ -53,4 +53,6 @@ def cluster_label(run: Run) -> str:
 @register.filter
 def service_tones(run: Run) -> dict[str, str]:
     """The colors of the services of an active run. Until it has begun, any service may be among them."""
-    return colors.tones([service["name"] for service in run.involved] if run.phase and run.involved else None)
+    return colors.tones(
+        run.target, [service["name"] for service in run.involved] if run.phase and run.involved else None
+    )

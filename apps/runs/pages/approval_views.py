@@ -61,7 +61,11 @@ def _obstacle(approval: Approval) -> str:
 def _plan(approval: Approval) -> dict[str, object]:
     target = approval.version.experiment.target
     try:
-        return {"drawing": drawing_of(approval.version.to_engine(), named(target.name) or target)}
+        return {
+            "drawing": drawing_of(
+                approval.version.to_engine(), named(target.name, target.environment.name) or target
+            )
+        }
     except BadInput as error:
         return {"problems": error.problems}
 

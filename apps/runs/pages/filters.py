@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, fields
 from datetime import date, datetime, time, timedelta
+from functools import cached_property
 from typing import Any
 from urllib.parse import urlencode
 
@@ -17,6 +18,8 @@ from apps.runs.access import alerts
 from apps.runs.models import ASSESSMENT, LIST_RUN, LISTED, Label, Run
 from apps.targets import hidden
 from apps.targets.models import Target
+from apps.targets.names import find_row
+from engine.errors import BadInput
 
 PAGE_SIZE = 50
 MAX_VEILED = 2000  # newest runs with several services whose headlines a search of a team converts
@@ -66,8 +69,21 @@ class Filter:
     def query(self) -> str:
         return urlencode(self.given)
 
+    @cached_property
+    def problem(self) -> str:
+        """Says which name is ambiguous, or is empty."""
+        try:
+            for model, name in ((Target, self.service), (Experiment, self.experiment)):
+                if name and (model is Target or number(name) is None):
+                    find_row(model.objects.all(), name)
+        except BadInput as error:
+            return error.problems[0].message
+        return ""
+
     def rows(self) -> QuerySet[Run]:
         """The runs that match, newest first. Those of assessments are left out unless they are asked for."""
+        if self.problem:
+            return ROWS.none()
         rows = ROWS.all() if self.archived else ROWS.filter(archived=False)
         if not (self.assessment or self.experiment or self.tag or number(self.q)):
             rows = rows.filter(LISTED)
@@ -139,8 +155,8 @@ def in_headline(text: str) -> Q:
 
 def _named(model: type[Model], name: str) -> QuerySet[Any]:
     """The row of that name, or else those whose names contain it."""
-    exact = model.objects.filter(name=name)
-    return exact if exact.exists() else model.objects.filter(name__icontains=name)
+    exact = find_row(model.objects.all(), name)
+    return model.objects.filter(pk=exact.pk) if exact else model.objects.filter(name__icontains=name)
 
 
 def _tagged(name: str) -> Q:
@@ -200,8 +216,8 @@ def with_tags(runs: list[Run]) -> list[Run]:
 def choices() -> dict[str, list[str]]:
     """The choices of each field, at most `MAX_CHOICES` of each: other names of services and experiments are typed."""
     return {
-        "services": list(Target.objects.values_list("name", flat=True)[:MAX_CHOICES]),
-        "experiments": list(Experiment.objects.listed().values_list("name", flat=True)[:MAX_CHOICES]),
+        "services": [row.label for row in Target.objects.only("name")[:MAX_CHOICES]],
+        "experiments": [row.label for row in Experiment.objects.listed().only("name")[:MAX_CHOICES]],
         "faults": _distinct(Label, "name", sort=Label.Sort.FAULT),
         "tags": _distinct(Label, "name", sort=Label.Sort.TAG),
         "people": _distinct(Run, "requested_by"),

@@ -25,8 +25,9 @@ def record_of(run: Run) -> RunRecord | None:
             experiment = Experiment.from_dict(read(run.directory / "experiment.json") or run.version.document)
             recorded = [run.target_document, *(read(run.directory / "watched.json") or ())]
             services = [Target.from_dict(document) for document in recorded]
-            missing_names = {each["name"] for each in run.involved or ()} - {each.name for each in services}
-            services += [row.to_engine() for row in complete().filter(name__in=missing_names)]
+            names = {each.name for each in services}
+            missing = [each["key"] for each in run.involved or () if each["name"] not in names]
+            services += [row.to_engine() for row in complete().filter(pk__in=missing)]
             result = replace(result_of(run), target=services[0].name)
             return RunRecord(str(run.pk), result, experiment, services, str(run.version.experiment_id))
         except UNREADABLE as error:

@@ -8,6 +8,7 @@ from django.db.models.functions import Coalesce, Greatest
 from apps.accounts.visibility import everything
 from apps.runs.models import Figures, Outcome, Run
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 from apps.targets.services import dependent_keys, needed_by
 from engine.experiment import Experiment
 from engine.formats.json_object import Json
@@ -104,7 +105,7 @@ def store(run: Run, result: Result) -> None:
     """Writes or replaces the outcomes of a run that `is_shared`."""
     keys = {s["name"]: s["key"] for s in run.involved or ()}
     measured = _measured(result)
-    keys |= dict(Target.objects.filter(name__in=measured - set(keys)).values_list("name", "pk"))
+    keys |= keys_in(run.target.environment.name, measured - set(keys))
     existing = set(Target.objects.filter(pk__in=keys.values()).values_list("pk", flat=True))
     keys = {name: key for name, key in keys.items() if key in existing} | {"": run.target_id}
     callers = dependent_keys(run.target_id, needed_by())

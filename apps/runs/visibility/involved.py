@@ -9,6 +9,7 @@ from apps.accounts.models import Team
 from apps.accounts.visibility import everything
 from apps.journeys.services import definition_of
 from apps.targets.models import Target
+from apps.targets.names import services_in
 from engine.errors import BadInput
 from engine.formats.json_object import Json
 from engine.journeys import Journey
@@ -50,18 +51,25 @@ def of_run(
         return []
     recorded = [target, *(read(directory / "watched.json") or ())]
     by_name = {document["name"]: document for document in recorded}
-    involved: list[Involved] = of_services(names, by_name, summary.get("probes", ()))
+    involved: list[Involved] = of_services(
+        names, by_name, summary.get("probes", ()), environment=target.get("environment", "")
+    )
     return involved
 
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
 def of_services(
-    names: Sequence[str], recorded: Mapping[str, Json] | None = None, all_probes: Sequence[Json] = ()
+    names: Sequence[str],
+    recorded: Mapping[str, Json] | None = None,
+    all_probes: Sequence[Json] = (),
+    *,
+    environment: str = "",
 ) -> list[Involved]:
-    """The first name is the target's. `recorded` has the documents of those that may have changed since."""
-    rows = {
-        row.name: row for row in Target.objects.filter(name__in=names).prefetch_related("nodes", "journeys")
-    }
+    """The first name is the target's. `recorded` has the documents of those that may have changed since.
+
+    Without `environment`, a name that several services have means none of them.
+    """
+    rows = services_in(environment, names, Target.objects.prefetch_related("nodes", "journeys"))
     unknown_team = UNKNOWN_TEAM if len(rows) < len(names) and Team.objects.exists() else None
     involved: list[Involved] = []
     for name in names:

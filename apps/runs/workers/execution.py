@@ -32,10 +32,12 @@ from apps.runs.visibility import involved
 from apps.runs.workers import last_check, turns, worker_shutdown
 from apps.runs.workers.recorder import Recorder
 from apps.targets import backends
+from apps.targets.models import Target as Service
+from apps.targets.models import qualified_names
 from apps.targets.ownership import RunGuard, alert_filter
 from engine import state as files
 from engine import undo
-from engine.errors import EngineError
+from engine.errors import EngineError, Refused
 from engine.experiment import Experiment
 from engine.experiment.plan import plug_ins
 from engine.host import locks, reserves
@@ -103,12 +105,12 @@ def end_expired_runs() -> None:
 
 def why_waiting(run: Run) -> str:
     """Returns why a queued run can't begin on this host, such as a locked service or a full disk, or else ""."""
-    name = run.target_document["name"]
-    if files.is_locked(runner.lock_file(state_directory(), name)):
+    name, environment = run.target_document["name"], run.target.environment.name
+    if files.is_locked(runner.lock_file(state_directory(), name, environment)):
         return f"Another process is still running an experiment on {name}. Look for a hung worker, or a run in a terminal."
     with everything():  # includes the services that the user can't see
         others = run.version.fault_names
-    if any(files.is_locked(runner.lock_file(state_directory(), other)) for other in others):
+    if any(files.is_locked(runner.lock_file(state_directory(), other, environment)) for other in others):
         return "Another experiment is active on a service that this experiment targets."
     if turns.must_wait(run):
         return "Another run is active on the same application."
@@ -118,6 +120,10 @@ def why_waiting(run: Run) -> str:
 def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
     """Collects the run's experiment and services, installs missing clients, and calls the engine's runner."""
     renames.refuse_former_names(run.version)
+    if run.target_document.get("environment", run.target.environment.name) != run.target.environment.name:
+        raise Refused(
+            f"{run.target.name} was moved to {run.target.environment} meanwhile.", "Start a new run."
+        )
     experiment = Experiment.from_dict(run.version.document)
     for adjust in outcomes.BEFORE_RUN:
         experiment = adjust(run, experiment)
@@ -154,9 +160,9 @@ def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
 
 
 def _team_guards(run: Run) -> dict[str, object]:
-    """Returns the runner's arguments that keep a run away from the nodes and alerts of other teams."""
+    """Returns the runner's arguments that keep a run away from the nodes and alerts of other teams and namesakes."""
     if not Team._base_manager.exists():
-        return {}
+        return {"permit_alert": alert_filter(run.target)} if qualified_names(Service) else {}
     guard = RunGuard(run.target, run.target_document["name"])
     return {
         "permit_fault": guard.permit_fault,

@@ -12,6 +12,7 @@ from apps.targets import discovery
 from apps.targets.access import stored
 from apps.targets.access.page import choice_of, remote_services
 from apps.targets.access.stored import Failure
+from apps.targets.dependencies import add_dependency
 from apps.targets.models import Target
 from apps.targets.services import change_target, save_target
 from engine import drivers
@@ -92,7 +93,7 @@ class Attempt:
         except EngineError as error:
             self.warnings.append(f"The coordinator of {row.name} is not added: {error}")
             return None
-        row.depends_on.add(coordinator)
+        add_dependency(row, coordinator)
         return coordinator
 
 

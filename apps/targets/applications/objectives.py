@@ -31,9 +31,8 @@ def strictest(given: Mapping[int, Objectives], services: Collection[int]) -> Obj
     )
 
 
-def of_service(name: str) -> Objectives:
+def of_service(service: Target | None) -> Objectives:
     """The strictest of all applications that the service belongs to."""
-    if not (given := stored()):
+    if service is None or not (given := stored()):
         return Objectives()
-    own = Target.objects.filter(name=name).values_list("pk", flat=True)
-    return strictest(given, in_applications_of(own, needed_by()))
+    return strictest(given, in_applications_of([service.pk], needed_by()))

@@ -6,9 +6,11 @@ from typing import Any, TypedDict
 
 from apps.accounts import teams
 from apps.accounts.models import Team
+from apps.accounts.visibility import everything
 from apps.targets import dashboard, guard_rails, team_choice
 from apps.targets.documents import url_settings
 from apps.targets.models import Target
+from apps.targets.names import find_row, services_in
 from engine import probes
 from engine.assessment.lists import objectives
 from engine.assessment.lists.file import BOARD_KEYS
@@ -28,6 +30,7 @@ class OwnFields(TypedDict, total=False):
     """What the board knows of a service beside what the engine needs."""
 
     description: str
+    needed: dict[str, Target]  # the services that it depends on, by their names in the document
     names_needed: bool  # whether the services that it depends on were named
     names_optional: bool  # likewise, the optional ones
     look_every: float | None  # seconds; None leaves it as it is
@@ -74,15 +77,20 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         known = ", ".join(probes.kinds())
         problems.append(Problem("kind", f"Unknown type {described.kind!r}. Available: {known}"))
     name = str(rest.get("name") or "").strip()
-    taken = Target._base_manager.filter(name=name).exclude(pk__in=[instance.pk] if instance else [])
-    if name and taken.exists():
+    same = Target._base_manager.filter(name=name, environment__name=rest["environment"])
+    if name and same.exclude(pk__in=[instance.pk] if instance else []).exists():
         problems.append(Problem("name", name_taken(name)))
+    if instance is not None and instance.environment.name != rest["environment"]:
+        problems += _problems_of_move(instance, rest["environment"])
+    needed: dict[str, Target] = {}
     if described is not None:
-        problems += _needed(described, instance)
+        needed, unknown = _needed(described, instance)
+        problems += unknown
     if described is not None and "max_down" in rest:
         problems += guard_rails.problems_of_blast_radius(described.max_down, described.environment)
     own: OwnFields = {
         "description": str(data.get("description") or "").strip(),
+        "needed": needed,
         "names_needed": data.get("depends_on") is not None,
         "names_optional": data.get("optional") is not None,
     }
@@ -129,17 +137,35 @@ def _with_port(node: Node) -> Node:
     return replace(node, control_params={"port": port, **params}) if port else node
 
 
-def _needed(described: EngineTarget, instance: Target | None) -> list[Problem]:
-    """A problem for each name in `depends_on` that is not another registered service."""
-    others = Target.objects.exclude(pk=instance.pk if instance else None)
-    known = set(others.filter(name__in=described.depends_on).values_list("name", flat=True))
+def _needed(described: EngineTarget, instance: Target | None) -> tuple[dict[str, Target], list[Problem]]:
+    """Returns the services in `depends_on`, and a problem for each other name. A stored dependency keeps its name."""
+    stored = {row.name: row for row in Target.objects.filter(needed_by=instance)} if instance else {}
+    meant = services_in(described.environment, described.depends_on) | stored
+    needed, problems = {}, []
+    for name in described.depends_on:
+        where = "optional" if name in described.optional else "depends_on"
+        try:
+            row = meant.get(name) or find_row(Target.objects.all(), name, where=where)
+        except BadInput as error:
+            problems += error.problems
+            continue
+        if row is None or row == instance or name == described.name:
+            problems.append(Problem(where, f"Unknown service “{name}”. Add it first."))
+        else:
+            needed[name] = row
+    return needed, problems
+
+
+@everything()  # type: ignore[untyped-decorator]  # it returns Any
+def _problems_of_move(instance: Target, environment: str) -> list[Problem]:
+    """The experiments of a service move with it, so their names must be free there too."""
+    there = instance.experiments.model.objects.filter(target__environment__name=environment)
+    taken = instance.experiments.listed().filter(name__in=there.values("name"))
     return [
         Problem(
-            "optional" if name in described.optional else "depends_on",
-            f"Unknown service “{name}”. Add it first.",
+            "environment", f"{environment} already has an experiment “{row.name}”. Rename one of them first."
         )
-        for name in described.depends_on
-        if name not in known or name == described.name
+        for row in taken[:1]
     ]
 
 

@@ -5,6 +5,7 @@ from typing import NamedTuple, TypedDict
 from apps.accounts.visibility import everything
 from apps.targets.documents import deleted
 from apps.targets.models import Node, Target
+from apps.targets.names import keys_in
 from engine.experiment.names import Renaming
 from engine.formats.json_object import Json
 
@@ -29,8 +30,8 @@ class Followed(NamedTuple):
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
-def find_keys(document: Json) -> Keys:
-    """Returns the keys of the services and nodes that have the document's names now."""
+def find_keys(document: Json, environment: str) -> Keys:
+    """Returns the keys of the services and nodes that have the document's names in the environment now."""
     names: set[str] = set()
     words: set[tuple[str, str]] = set()
 
@@ -43,7 +44,7 @@ def find_keys(document: Json) -> Keys:
         return word
 
     Renaming(note_service, note_node).apply(document)
-    found = dict(Target.objects.filter(name__in=names).values_list("name", "pk"))
+    found = keys_in(environment, names)
     listed = (
         Node.objects.filter(target__in=found.values(), target__selector={}) if words else Node.objects.none()
     )

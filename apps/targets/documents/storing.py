@@ -7,9 +7,11 @@ from django.db import transaction
 from django.utils import timezone
 
 from apps import sites
+from apps.accounts.visibility import forget
 from apps.targets.documents import node_identity
 from apps.targets.documents.reading import OwnFields
-from apps.targets.models import Environment, Node, Target
+from apps.targets.models import Environment, Node, Target, qualified_names
+from apps.targets.names import refuse_namesakes
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 from engine.parameters import dump
@@ -49,7 +51,9 @@ def store(
     if target.demo and not target.nodes.filter(address__in=[n.address for n in described.nodes]).exists():
         target.demo = ""  # it now stands for other servers, so it is the user's own
     target.save()
+    forget((qualified_names, Target))
     _store_dependencies(target, described, own)
+    refuse_namesakes()
     stored = node_identity.keep_rows(target, described, former_names)
     problems = []
     for i, node in enumerate(described.nodes):
@@ -67,7 +71,7 @@ def _store_dependencies(target: Target, described: EngineTarget, own: OwnFields)
     """Those that the user may not see stay as they are."""
     if not (own["names_needed"] or own["names_optional"]):
         return
-    named = list(Target.objects.filter(name__in=described.depends_on))
+    named = list(own["needed"].values())
     if own["names_needed"]:
         target.depends_on.set(named)
     else:
@@ -78,7 +82,7 @@ def _store_dependencies(target: Target, described: EngineTarget, own: OwnFields)
     optional = set(target.optional) & set(known)
     if own["names_optional"]:
         optional -= set(Target.objects.filter(pk__in=optional).values_list("pk", flat=True))
-        optional |= {needed.pk for needed in named if needed.name in described.optional}
+        optional |= {needed.pk for name, needed in own["needed"].items() if name in described.optional}
     if sorted(optional) != target.optional:
         target.optional = sorted(optional)
         target.save(update_fields=["optional", "updated_at"])

@@ -22,8 +22,9 @@ def document(row: Any, stored: Json) -> Json:
     calling = {key: stored.get(key) for key in ("faults", "journeys")}
     named |= set(_called(calling))
     unseen = hidden.known().hidden if named else {}
-    keys = unseen | row.references.get("services", {})  # an earlier version has the former names
-    names = {name: hidden.neutral(keys[name]) for name in named if keys.get(name) in unseen.values()}
+    keys = {name: key for key, name in unseen.items()}
+    keys |= row.references.get("services", {})  # an earlier version has the former names
+    names = {name: hidden.neutral(keys[name]) for name in named if keys.get(name) in unseen}
     if not names:
         return stored
     probes: dict[str, str] = {}
@@ -56,7 +57,7 @@ def text(version: Any, stored: str) -> str:
 def stand_ins(names: Iterable[str]) -> list[Target]:
     """For a plan: the hidden services among the watched ones, without nodes."""
     neutral = [name for name in names if hidden.NEUTRAL.fullmatch(name)]
-    known = set(map(hidden.neutral, hidden.known().hidden.values())) if neutral else set()
+    known = set(map(hidden.neutral, hidden.known().hidden)) if neutral else set()
     return [Target(name, ()) for name in neutral if name in known]
 
 

@@ -23,9 +23,11 @@ class RunGuard:
 
     def __init__(self, target: Target, name: str) -> None:
         self._rows = stored()
-        self._by_name = {row.name: row for row in self._rows} | {name: target}
+        self._target, self._name = target, name
+        self._by_name = {(row.environment.name, row.name): row for row in self._rows}
+        self._by_name[target.environment.name, name] = target
         self._survey = Survey()
-        self._is_foreign: dict[tuple[str, Footprint], bool] = {}
+        self._is_foreign: dict[tuple[str, str, Footprint], bool] = {}
         self._lock = threading.Lock()
         self._thread = threading.current_thread()
 
@@ -33,7 +35,7 @@ class RunGuard:
         """Raises Refused if one of its nodes is another team's now."""
         with self._lock, host_snapshot.taken():
             found = self._resolve(service, service.nodes)
-            self._judge(service.name, found)
+            self._judge(service, found)
         for node, footprint in zip(service.nodes, found, strict=True):
             self._refuse_foreign(service, node, footprint)
 
@@ -42,24 +44,26 @@ class RunGuard:
         with host_snapshot.taken():
             (footprint,) = self._resolve(service, [node])
             with self._lock:
-                if (service.name, footprint) not in self._is_foreign:
-                    self._judge(service.name, [footprint, *self._resolve(service, service.nodes)])
+                if (service.environment, service.name, footprint) not in self._is_foreign:
+                    self._judge(service, [footprint, *self._resolve(service, service.nodes)])
         self._refuse_foreign(service, node, footprint)
 
     def _refuse_foreign(self, service: EngineTarget, node: Node, footprint: Footprint) -> None:
-        if self._is_foreign[service.name, footprint]:
+        if self._is_foreign[service.environment, service.name, footprint]:
             why = f"{node.name} also belongs to another team's service."
             raise Refused(why, "Correct the node, or ask an administrator.")
 
     def _resolve(self, service: EngineTarget, nodes: Sequence[Node]) -> list[Footprint]:
         return footprints.of_nodes(replace(service, nodes=tuple(nodes)), site="")  # where the run acts
 
-    def _judge(self, name: str, found: Sequence[Footprint]) -> None:
+    def _judge(self, service: EngineTarget, found: Sequence[Footprint]) -> None:
         self._reload()
-        row = next((row for row in self._rows if row == self._by_name[name]), self._by_name[name])
+        name = service.environment, service.name
+        known = self._by_name.get(name, self._target) if service.name == self._name else self._by_name[name]
+        row = next((row for row in self._rows if row == known), known)
         rivals = self._survey.claims([other for other in self._rows if other.team_id != row.team_id])
         for footprint in found:
-            self._is_foreign[name, footprint] = any(is_trespass(row, footprint, rival) for rival in rivals)
+            self._is_foreign[*name, footprint] = any(is_trespass(row, footprint, rival) for rival in rivals)
 
     def _reload(self) -> None:
         # A run outlives a restart of the database, with the services that it knew.

@@ -99,7 +99,7 @@ def _edit(request: HttpRequest, documents: list[Json], number: int, only: str) -
     form = TargetForm(data, proposed=discovery.proposed(documents[number]))
     form.initial["team"] = documents[number].get("team")
     if saved := views.save(request, form):
-        return _add(request, discovery.added_by_hand(documents, name, saved), only and saved.name)
+        return _add(request, discovery.added_by_hand(documents, name, saved), only and saved.label)
     registered = dict(form.fields["depends_on"].choices)
     context = {
         "form": form,
@@ -116,10 +116,11 @@ def _edit(request: HttpRequest, documents: list[Json], number: int, only: str) -
 
 
 def _add(request: HttpRequest, documents: list[Json], only: str) -> HttpResponse:
-    before = set(Target.objects.values_list("name", flat=True))
+    before = set(Target.objects.values_list("pk", flat=True))
     problems = discovery.add(documents, by=request.user, only=only)
-    if added := sorted(set(Target.objects.values_list("name", flat=True)) - before):
-        addition = team_choice.describe_addition(Target.objects.get(name=added[0]))
+    services = {row.label: row for row in Target.objects.all()}
+    if added := sorted(name for name, row in services.items() if row.pk not in before):
+        addition = team_choice.describe_addition(services[added[0]])
         messages.success(request, f"{count(len(added), 'service')} {addition}: {shorten(join(added), 200)}.")
     if problems:
         incomplete = [
@@ -132,8 +133,8 @@ def _add(request: HttpRequest, documents: list[Json], only: str) -> HttpResponse
         texts = [json.dumps(document) for document in documents]
         context = {"texts": texts, "incomplete": incomplete, "only": only, "again": again}
         return render(request, "targets/incomplete.html", context, status=400 if again else 200)
-    names = [only] if only else [document.get("name", "") for document in documents[-1:]]
-    front = Target.objects.filter(name__in=names).first()  # the others are there for the last one
+    last = documents[-1].get("name", "") if documents else ""
+    front = services.get(only or last)  # the others are there for the last one
     return redirect("targets:detail", front.pk) if front else redirect("targets:list")
 
 

@@ -12,6 +12,7 @@ from django.db import transaction
 from apps.accounts.visibility import all_that_is_seen, everything
 from apps.targets import discovery
 from apps.targets.models import Target
+from apps.targets.names import distinct_names
 from engine.drivers.shared import backends
 from engine.formats.json_object import Json
 from engine.inspection.dependencies import call_learning
@@ -83,7 +84,7 @@ class Call:
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def store(target: Target, learnt: call_learning.Learnt) -> None:
     """Keeps the earlier calls, since other traffic shows other calls."""
-    keys = dict(Target.objects.values_list("name", "pk"))
+    keys = {name: key for key, name in distinct_names(target.environment.name).items()}
     found = {one.service.name: one for one in learnt.found}
 
     def end(name: str) -> Json:

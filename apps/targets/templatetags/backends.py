@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from django import template
 
 from apps.targets import backends
+from apps.targets.models import Target
 
 if TYPE_CHECKING:
     from engine.assessment.plan_parts import Service
@@ -14,5 +15,7 @@ register = template.Library()
 
 
 @register.filter
-def backend_lines(services: Iterable["Service"]) -> list[str]:
-    return backends.lines(service.name for service in services if service.has_backend)
+def backend_lines(services: Iterable["Service"], entry: Target) -> list[str]:
+    return backends.lines(
+        (service.name for service in services if service.has_backend), entry.environment.name
+    )

@@ -23,6 +23,7 @@ from apps.live.answers import BROKER_ERRORS
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets import backends
 from apps.targets.models import Target
+from apps.targets.names import find_row
 from chaosboard.management.verdicts import VerdictCommand
 from engine.assessment import Options, Plan, Try
 from engine.assessment.commands import live_progress, verification
@@ -104,14 +105,14 @@ def _assess(arguments: Namespace) -> int:
         options = verification.options_for(verified, options)
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING):
-            _print_plan(services.preview(target, options, by=by), verbose=True)
+            _print_plan(target, services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
         assessment = _resumed(target, by, arguments.confirm, options)
     else:
         is_asked = is_url and not arguments.yes
         if is_asked:
-            _print_plan(plan := services.preview(target, options, by=by), verbose=True)
+            _print_plan(target, plan := services.preview(target, options, by=by), verbose=True)
             assess_command.confirm(plan, is_confirmed=False)
         with status_line.Status(live_progress.PLANNING):
             assessment = services.begin(
@@ -124,7 +125,7 @@ def _assess(arguments: Namespace) -> int:
                 target_version=arguments.target_version,
             )
         if not is_asked:
-            _print_plan(services.plan_of(assessment), verbose=verbose or is_url)
+            _print_plan(target, services.plan_of(assessment), verbose=verbose or is_url)
     if assessment.state == State.ASKED and assessment.approval:
         raise Refused(str(ApprovalNeeded(assessment.approval)), "Then add --resume to follow the assessment.")
     if assessment.active:
@@ -170,15 +171,15 @@ def _service(name: str) -> Target:
             f"{name} is not a file, and chaosboard's database does not answer.",
             "Name a file, or start chaosboard.",
         ) from None
-    if name not in names:
+    target: Target | None = find_row(Target.objects.all(), name)
+    if target is None:
         raise BadInput([Problem("", f"{name!r} is neither a file nor a service; {suggest(name, names)}")])
-    target: Target = Target.objects.get(name=name)
     return target
 
 
-def _print_plan(plan: Plan, *, verbose: bool) -> None:
+def _print_plan(target: Target, plan: Plan, *, verbose: bool) -> None:
     show = assess_progress.print_plan if verbose else assess_progress.print_short_plan
-    show(plan, backends.lines(service.name for service in plan.services))
+    show(plan, backends.lines([service.name for service in plan.services], target.environment.name))
 
 
 def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Finding | None]:

@@ -17,6 +17,7 @@ from apps.runs import services
 from apps.runs.models import Figures, Run
 from apps.runs.results import record_of, result_of
 from apps.runs.scoring import baseline
+from apps.targets.names import find_row
 from chaosboard.management.verdicts import VerdictCommand
 from engine.assessment.runs import findings_of
 from engine.errors import EngineError
@@ -116,7 +117,7 @@ class Command(VerdictCommand):
 
     def _experiment(self, wanted: str, by: str) -> Experiment:
         """The stored experiment of that name, or the one in the file of that name, which is then stored."""
-        if stored := Experiment.objects.filter(name=wanted).first():
+        if stored := find_row(Experiment.objects.all(), wanted):
             return stored
         path = Path(wanted)
         if not path.is_file():

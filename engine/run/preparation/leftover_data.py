@@ -40,6 +40,7 @@ class Record(TypedDict):
     prefix: str
     began: int  # as in `DataSpec`
     operations: int  # the run made at most so many
+    environment: NotRequired[str]
     is_kept: NotRequired[bool]  # the data stays for LIFETIME
 
 
@@ -52,6 +53,7 @@ class Leftovers:
         self._path = self._folder / f"{quote(dataset.use.prefix, safe='')}.json"
         self._record: Record = {
             "kind": service.kind,
+            "environment": service.environment,
             "addresses": [identity(node.address) for node in service.nodes],
             "database": service.connection.database,
             "workload": workload,
@@ -119,7 +121,10 @@ class Leftovers:
 
     def _is_of_this_service(self, record: Record) -> bool:
         """Another cluster may have had its name. The addresses that a selector finds may all have changed."""
-        has_same_nodes = self._service.selector or set(record["addresses"]) & set(self._record["addresses"])
+        is_here = record.get("environment", self._service.environment) == self._service.environment
+        has_same_nodes = (self._service.selector and is_here) or set(record["addresses"]) & set(
+            self._record["addresses"]
+        )
         return bool(
             has_same_nodes and record["kind"] == self._service.kind and PREFIX.fullmatch(record["prefix"])
         )

@@ -4,11 +4,11 @@ import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from urllib.parse import quote
 
 from engine import state as files
 from engine.formats.text import count, join
 from engine.journeys import recorded
+from engine.run.preparation.state_files import file_name
 from engine.target import Target
 
 REMEMBERED = 3600.0  # seconds for which the next run expects a stale pool
@@ -20,7 +20,7 @@ REMEDY = "If the application worked before this run, it has probably failed to r
 
 
 def _file(state: Path, service: Target) -> Path:
-    return state / "resets" / f"{quote(service.name, safe='')}.json"
+    return state / "resets" / f"{file_name(service.name, service.environment)}.json"
 
 
 def remember(state: Path, services: Iterable[Target], reset: Sequence[str]) -> None:

@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
-from urllib.parse import quote
 
 from engine import drivers
 from engine import state as files
@@ -31,6 +30,7 @@ from engine.run.preparation.baseline import Baseline
 from engine.run.preparation.disk_moves import DiskMover
 from engine.run.preparation.redirects import Redirects
 from engine.run.preparation.shared_links import SharedLinks
+from engine.run.preparation.state_files import file_name
 from engine.run.preparation.whole_cluster import WholeCluster
 from engine.run.reporter import Reporter
 from engine.run.watchers import host_watch
@@ -56,9 +56,9 @@ class RunEnded(Exception):
         self.reason = reason
 
 
-def lock_file(state: Path, target: str) -> Path:
+def lock_file(state: Path, target: str, environment: str = "default") -> Path:
     """Returns the file that a run on the service `target` keeps locked."""
-    return state / "locks" / f"{quote(target, safe='')}.lock"
+    return state / "locks" / f"{file_name(target, environment)}.lock"
 
 
 class RunParts:
@@ -178,8 +178,10 @@ class RunParts:
 
         The locks are taken in the order of the names, so that one of two competing runs gets all its services.
         """
-        for name in sorted(service.name for service in (self.target, *self.other_victims)):
-            lock = files.lock(lock_file(self.state, name), self.run_id)
+        for name, environment in sorted(
+            (one.name, one.environment) for one in (self.target, *self.other_victims)
+        ):
+            lock = files.lock(lock_file(self.state, name, environment), self.run_id)
             if isinstance(lock, str):
                 raise Refused(f"{name} is in use by run {lock}.", "Wait until that run ends.")
             self.locks.append(lock)

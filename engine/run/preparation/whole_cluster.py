@@ -8,7 +8,6 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
-from urllib.parse import quote
 
 from engine import state as files
 from engine.errors import EngineError
@@ -16,6 +15,7 @@ from engine.experiment import Experiment
 from engine.formats.text import count, join
 from engine.inspection import Health, checks
 from engine.probes import View
+from engine.run.preparation.state_files import file_name
 from engine.run.reporter import Reporter
 from engine.target import Target
 
@@ -60,7 +60,7 @@ class WholeCluster:
     """Only a run that follows a fault of an assessment waits. An experiment that a user wrote never does."""
 
     def __init__(self, state: Path, experiment: Experiment, report: Reporter) -> None:
-        self._file = state / "roles" / f"{quote(experiment.target, safe='')}.json"
+        self._folder, self._name = state / "roles", ""
         self._experiment, self._report = experiment, report
         self._before: Roles | None = None
         self._nodes: list[str] = []
@@ -69,10 +69,11 @@ class WholeCluster:
         """Raises EngineError if the roles don't return. The caller reports nodes that still don't answer."""
         if not (self._experiment.exited and self._experiment.workload):
             return
+        self._name = f"{file_name(store.name, store.environment)}.json"
         self._nodes = [node.address for node in store.nodes]
         answers = checks.ask_nodes(store)
         roles = self._before = Roles.of(answers)
-        last = files.read(self._file)
+        last = files.read(self._folder / self._name)
         if not last or last["nodes"] != self._nodes or time.time() - last["at"] > REMEMBERED:
             return
         before = Roles(*last["roles"])
@@ -96,7 +97,7 @@ class WholeCluster:
             wait = self._experiment.recovery.timeout if has_recovered else 0.0
             last = {"nodes": self._nodes, "roles": list(self._before), "at": time.time(), "wait": wait}
             with suppress(OSError):  # the run notices a full disk by itself
-                files.write(self._file, last)
+                files.write(self._folder / self._name, last)
 
 
 def _is_attached(view: View) -> bool:

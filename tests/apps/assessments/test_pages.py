@@ -14,8 +14,8 @@ from apps.assessments.models import Assessment, Finding
 from apps.assessments.page_parts import pages_charts, pages_matrix, pages_plan
 from apps.dashboard import attention, service_map
 from apps.runs.models import Event, Run
-from apps.targets import colors
 from apps.targets.models import Environment, Target
+from apps.targets.pages import colors
 from engine.assessment import Options
 from engine.assessment.result import Finding as Found
 from engine.assessment.signs import tipping
@@ -233,7 +233,7 @@ def test_the_chart_of_a_retry_storm_has_its_figure_or_says_what_it_counts(entry,
     ((chart, _),) = pages_charts.drawings([storm]).values()
     (line,) = chart.traces
     assert (chart.name, line.points[0][1]) == (title, peak)
-    assert line.kind == colors.tones()["cache"]
+    assert line.kind == colors.tones(entry)["cache"]
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from apps.reports.files import exports
 from apps.reports.page.statuses import DOWN, PARTLY, Span
 from apps.reports.page.timeline import Row, _note
 from apps.runs.models import Run
-from apps.targets import colors
+from apps.targets.pages import colors
 from engine.judge.result import Cause, Fault, Operations, Outage, Recovery, Result, Users
 from engine.judge.users import tiles
 from engine.records.events import Event

@@ -6,6 +6,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from apps.experiments.foreign import to_chaos_toolkit
 from apps.experiments.models import Experiment
 from apps.experiments.services import export_experiment
+from apps.targets.names import find_row
 from engine.errors import EngineError
 from engine.formats import document
 from engine.runtime import terminal
@@ -15,13 +16,16 @@ class Command(BaseCommand):
     help = "Writes the YAML of an experiment's newest version to standard output."
 
     def add_arguments(self, parser: CommandParser) -> None:
-        parser.add_argument("name", help="name of the experiment")
+        parser.add_argument("name", help="name of the experiment, or ENVIRONMENT/NAME")
         parser.add_argument(
             "--chaostoolkit", action="store_true", help="as JSON for `chaos run` on this host"
         )
 
     def handle(self, *args: Any, name: str, chaostoolkit: bool = False, **options: Any) -> None:
-        experiment = Experiment.objects.filter(name=name).first()
+        try:
+            experiment = find_row(Experiment.objects.all(), name)
+        except EngineError as error:
+            raise CommandError(str(error), returncode=3) from None
         if experiment is None:
             raise CommandError(f"there is no experiment called {name!r}", returncode=3)
         if not chaostoolkit:

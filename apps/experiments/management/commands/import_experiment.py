@@ -16,16 +16,17 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", help="the file, or - for standard input")
+        parser.add_argument("--environment", default="", help="the environment of its service")
 
-    def handle(self, *args: Any, file: str, **options: Any) -> None:
+    def handle(self, *args: Any, file: str, environment: str, **options: Any) -> None:
         try:
             with nullcontext(sys.stdin.buffer) if file == "-" else Path(file).open("rb") as stream:
                 text = document.read_text(stream, "")
         except (OSError, EngineError) as error:
             raise CommandError(f"{file} cannot be read: {error}", returncode=3) from None
         try:
-            imported = foreign.read_or_describe(text)
-            experiment = import_experiment(text, by="the command line")
+            imported = foreign.read_or_describe(text, environment)
+            experiment = import_experiment(text, by="the command line", environment=environment)
         except EngineError as error:
             raise CommandError(f"{file}: {error}", returncode=3) from None
         for problem in imported.left_out if imported else ():

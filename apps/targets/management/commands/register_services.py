@@ -11,7 +11,7 @@ from engine.target.local_paths import anchored_document
 
 
 class Command(BaseCommand):
-    help = "Adds the services listed under `targets:` in a file. Existing services with the same name are updated."
+    help = "Adds the services listed under `targets:` in a file. Those with the same name and environment are updated."
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", type=Path, help="a YAML file, as `lab up` writes it")
@@ -44,5 +44,9 @@ def _with_journeys(services: list[Any], data: Json) -> list[Any]:
         )
         if not isinstance(named, str) or named not in by_name:
             raise BadInput([Problem(f"journeys.{i}", "must be a journey whose `service` is under `targets`")])
+        if sum(isinstance(service, dict) and service.get("name") == named for service in services) > 1:
+            raise BadInput(
+                [Problem(f"journeys.{i}", f"Several services are named {named}. Move it under one.")]
+            )
         by_name[named]["journeys"] = [*(by_name[named].get("journeys") or ()), journey]
     return services

@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from apps.targets.models import Target
+from apps.targets.names import keys_in
 
 TONES = ("teal", "blue", "brown", "rose", "olive", "cyan", "slate")
 
@@ -12,7 +13,6 @@ def tone(key: int) -> str:
     return TONES[key % len(TONES)]
 
 
-def tones(names: Collection[str] | None = None) -> dict[str, str]:
-    """By name, of those that the reader sees."""
-    services = Target.objects.all() if names is None else Target.objects.filter(name__in=names)
-    return {name: tone(key) for name, key in services.values_list("name", "pk")}
+def tones(beside: Target, names: Collection[str] | None = None) -> dict[str, str]:
+    """By their names in the environment of `beside`, of those that the reader sees."""
+    return {name: tone(key) for name, key in keys_in(beside.environment.name, names).items()}
