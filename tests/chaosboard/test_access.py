@@ -52,6 +52,7 @@ OPEN = {
 }
 BY_REGEX = {"heartbeat": "/heartbeat/x"}
 OPERATES = {  # changes that operators make
+    "/schedules/700000/run/", f"{API}schedules/700000/run",
     "/experiments/700000/start/", "/runs/700000/abort/", "/runs/700000/note/", "/runs/700000/extend/", "/halt/", "/halt/resume/",
     "/faults/x/heal/", "/faults/x/acknowledge/", "/services/incidents/700000/answer/", "/runs/approvals/700000/",
     "/runs/approvals/700000/refuse/", "/experiments/700000/search/stop/", "/services/700000/assess/",
