@@ -17,7 +17,6 @@ from apps.notifications import _routing, alerts, message, sender
 from apps.notifications.attempts import MAX_SENDING, Attempt, renewed, turn_of
 from apps.notifications.event_kinds import About, Event
 from apps.notifications.models import Closing, Delivery, Notice, Route, Severity
-from apps.targets.models import Target, qualified_names
 from engine import credentials
 from engine.errors import BadInput
 from engine.formats.text import count
@@ -50,9 +49,8 @@ def notify(
     Where `trigger` names a schedule, its destinations are notified too, or with `schedule_only` just these.
     A run that `has_new_verdict` goes to the destinations that asked for changes.
     """
-    service = Target._base_manager.filter(pk=target)
-    name, team = service.values_list("name", "team").first() or (None, None)
-    name = qualified_names(Target).get(target, name)
+    service = Route.targets.rel.model._base_manager.only("name", "team").filter(pk=target).first()
+    name, team = (service.label, service.team_id) if service else (None, None)
     about = about or About()
     if not about.event:
         about = replace(about, event=_routing.INCIDENTS[severity] if incident else Event.INTEGRATION)
