@@ -1,4 +1,4 @@
-"""The command `chaosboard`: up, demo, manage and mcp are the board's, as is assess for a service. The rest is the engine's."""
+"""The command `chaosboard`. It passes OF_BOARD and all work on stored services to the board, and the rest to the engine."""
 
 import os
 import sys
@@ -41,6 +41,8 @@ def main() -> int:
         os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, entries.split(os.pathsep)))
     if name == "assess" and (for_service := _of_stored_service(arguments)):
         return _board("manage", [name, *for_service])
+    if name == "run" and (for_experiment := _of_exported_experiment(arguments)):
+        return _board("manage", ["run_experiment", *for_experiment])
     asks_for_mcp_help = name == "mcp" and arguments in (["-h"], ["--help"])  # it has no parser of its own
     if name in OF_BOARD and not asks_for_mcp_help:
         return _board(name, arguments)
@@ -74,6 +76,35 @@ def _of_stored_service(arguments: list[str]) -> list[str]:
     if asked.state:
         os.environ["CHAOSBOARD_STATE"] = os.path.abspath(asked.state)
     return of_state.parse_known_args(arguments)[1]
+
+
+def _of_exported_experiment(arguments: list[str]) -> list[str]:
+    """Returns the arguments for `run_experiment`, if they name a file without services on a dashboard's host."""
+    from argparse import ArgumentParser
+
+    from chaosboard.paths import STATE
+    from engine import state
+    from engine.errors import EngineError
+    from engine.formats import document
+
+    parser = ArgumentParser(prog="chaosboard run", add_help=False)
+    for option in ("--state", "--services", "--json", "--confirm"):
+        parser.add_argument(option)
+    parser.add_argument("file", nargs="?", default="")
+    with crash.usage_as_bad_input():
+        asked, _ = parser.parse_known_args(arguments)
+    asks_for_help = {"-h", "--help"} & set(arguments)
+    if asked.services or asked.state or asks_for_help or not os.path.isfile(asked.file):
+        return []
+    if not state.has_dashboard(STATE):
+        return []
+    try:
+        with open(asked.file, "rb") as file:
+            data, _ = document.load(document.read_text(file, asked.file))
+    except (EngineError, OSError):  # the engine says what is wrong
+        return []
+    is_export = isinstance(data, dict) and "target" in data and "targets" not in data
+    return [*arguments, "--no-save", "--wait"] if is_export else []
 
 
 def _state_of_board() -> Path:

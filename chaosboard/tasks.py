@@ -15,6 +15,7 @@ from apps.assessments import finding_list
 from apps.assessments import services as assessments
 from apps.assessments.lists import joining
 from apps.assessments.models import Assessment
+from apps.assessments.steps import from_terminal
 from apps.experiments import validity
 from apps.histories import services as histories
 from apps.notifications import services as notifications
@@ -33,6 +34,7 @@ TICKS = (
     notifications.tick,
     searches.tick,
     assessments.tick,
+    from_terminal.tick,
     finding_list.catch_up,
     joining.catch_up,
     validity.check_oldest,
@@ -61,7 +63,7 @@ def tick() -> None:
 def look_after() -> None:
     """What the tick leaves to each site."""
     if _looking.acquire(blocking=False):
-        _run([runs.look_after])
+        _run([runs.look_after, from_terminal.tick])
         _looking.release()
 
 

@@ -350,9 +350,9 @@ def record(arguments: Any) -> int:
 
 def import_(arguments: Any) -> int:
     from engine import exchange
-    from engine.run.commands import run_command
+    from engine.run.commands import input_file
 
-    imported = exchange.read(run_command.text_of(arguments.file), environment=os.environ)
+    imported = exchange.read(input_file.text_of(arguments.file), environment=os.environ)
     if imported is None:
         raise BadInput(
             [Problem(str(arguments.file), "This is not a Chaos Toolkit, Chaos Mesh or Litmus experiment.")]

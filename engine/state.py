@@ -279,6 +279,11 @@ def is_locked(path: Path, *, shared: bool = False) -> bool:
         return False
 
 
+def has_dashboard(root: Path) -> bool:
+    """Returns whether a dashboard has used this state directory. It may not be running."""
+    return (root / "site").exists()
+
+
 def site(root: Path) -> str:
     """Twelve characters that name a state directory among those of all hosts."""
     path = root / "site"

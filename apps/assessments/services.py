@@ -53,6 +53,7 @@ __all__ = [
     "findings_of",
     "latest",
     "limit_wait",
+    "new_assessment",
     "open_findings",
     "plan_of",
     "prepare",
@@ -114,30 +115,34 @@ def begin(
     `finding` is the finding whose fix the assessment verifies. Raises BadInput or Refused.
     """
     gate.check_early(gate.Request(target, trigger=trigger))
-    plan, involved, operator = prepared or prepare(target, options, by)
-    plan = replace(plan, restarts=options.restart)
+    prepared = prepared or prepare(target, options, by)
     with everything(), transaction.atomic():
-        new = Assessment(
-            target=Target.objects.get(pk=target.pk),
-            finding=finding,
-            options=replace(options, known=None).to_dict(),  # `known` names calls that some teams can't see
-            plan=plan.to_dict(),
-            report=reporting.report(plan, []).to_dict(),
-            involved=involved,
-            steps=len(plan.all_steps),
-            states=[OPEN] * len(plan.all_steps),
-            is_list=plan.is_list,
-            is_in_list=True,
-            target_version=target_version,
-            trigger=trigger,
-            created_by=str(by),
-            operator=operator,
-        )
+        new = new_assessment(Target.objects.get(pk=target.pk), options, prepared, by, trigger)
+        new.finding, new.target_version = finding, target_version
         assessment = _reuse_or_replace_request(new) or new
         _save_unless_another_is_active(assessment)
         consent.confirm(assessment, confirmation)
         _run_or_ask_for_approval(assessment)
     return assessment
+
+
+def new_assessment(target: Target, options: Options, prepared: Planned, by: By, trigger: str) -> Assessment:
+    """Returns an assessment that has no runs yet, without saving it."""
+    plan = replace(prepared.plan, restarts=options.restart)
+    return Assessment(
+        target=target,
+        options=replace(options, known=None).to_dict(),  # `known` names calls that some teams can't see
+        plan=plan.to_dict(),
+        report=reporting.report(plan, []).to_dict(),
+        involved=prepared.involved,
+        steps=len(plan.all_steps),
+        states=[OPEN] * len(plan.all_steps),
+        is_list=plan.is_list,
+        is_in_list=True,
+        trigger=trigger,
+        created_by=str(by),
+        operator=prepared.operator,
+    )
 
 
 def _reuse_or_replace_request(new: Assessment) -> Assessment | None:

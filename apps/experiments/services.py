@@ -369,6 +369,24 @@ def export_experiment(experiment: Experiment) -> str:
     return version.text if version else ""
 
 
+def find_exported(text: str) -> Experiment:
+    """Returns the stored experiment whose newest version is this YAML. Raises BadInput or Refused."""
+    definition = sizes.accept(*load(text))
+    stored: Experiment | None = find_row(Experiment.objects.filter(archived=False), definition.name)
+    version = stored and stored.current
+    if (
+        stored
+        and version
+        and (text == version.text or definition.to_document() == normalize(version.document))
+    ):
+        return stored
+    what = "differs from the stored experiment" if stored else "has no stored experiment called"
+    raise Refused(
+        f"Run not started: the file {what} “{definition.name}”.",
+        "Import it first, or run it with `chaosboard run FILE --services APPLICATION.yaml`.",
+    )
+
+
 def delete_template(template: SavedTemplate) -> str:
     template.delete()
     return f"Template {template.name} deleted."

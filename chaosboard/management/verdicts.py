@@ -1,8 +1,20 @@
 """The base of the commands whose exit status is a verdict."""
 
+from contextlib import suppress
+
 from django.core.management.base import BaseCommand
 
+from apps.live import presence
+from apps.live.answers import BROKER_ERRORS
 from engine.runtime.crash import usage_as_bad_input
+
+NO_WORKER = "No worker is running. Start chaosboard."
+
+
+def has_worker() -> bool:
+    with suppress(*BROKER_ERRORS):
+        return any(process.alive and "runs" in process.queues for process in presence.processes())
+    return False
 
 
 class VerdictCommand(BaseCommand):

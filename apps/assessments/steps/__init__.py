@@ -1,1 +1,1 @@
-"""Makes experiments of the steps of a stored plan, and keeps both in step with renamed services."""
+"""Makes experiments and runs of the steps of a plan, and keeps them in step with renamed services."""

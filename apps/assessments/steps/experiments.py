@@ -30,10 +30,18 @@ def of_step(assessment: Assessment, step: Step, by: str) -> Experiment:
     with remembered(names, environment):
         definition, target = check(step.document, environment=environment)
     renamed.refuse_namesakes(assessment, step, target)
+    return store_step(assessment, step, definition, target, by)
+
+
+def store_step(
+    assessment: Assessment, step: Step, definition: Definition, target: Target, by: str
+) -> Experiment:
+    """Stores `definition` as the newest version of the step's experiment, without checking it."""
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
         title = veiled.shown(step.document["name"], involved)
-    names_faults = step.questions and step.key not in OF_ALL_ARROWS and not step.writes_data
+    has_own_title = step.key in OF_ALL_ARROWS or step.writes_data or step.is_experiment
+    names_faults = step.questions and not has_own_title
     asked = f": {', '.join(step.questions.values())}" if names_faults else ""
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
     return _stored(target, origin, f"{title}{asked}", definition, by)

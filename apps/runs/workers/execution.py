@@ -71,7 +71,7 @@ def execute(run_id: int, perform: Perform = runner.run) -> None:
     run = transitions.claim(run_id)
     if run is None:
         return
-    _move_old_directory_aside(run)
+    move_old_directory_aside(run)
     with worker_shutdown.listening(), Recorder(run) as recorder:
         if abs(offset := clock_offset()) > MAX_CLOCK_OFFSET:
             recorder.note(_describe_clock_offset(offset))
@@ -171,7 +171,7 @@ def _team_guards(run: Run) -> dict[str, object]:
     }
 
 
-def _move_old_directory_aside(run: Run) -> None:
+def move_old_directory_aside(run: Run) -> None:
     """Renames the run's directory if it exists already, as it does after a change of database."""
     if run.directory.exists():
         new_name = f"{run.pk}.until-{timezone.now():%Y%m%dT%H%M%S.%f}"

@@ -18,13 +18,11 @@ from apps.assessments import course, findings, services
 from apps.assessments import page as _page
 from apps.assessments.models import Assessment, Attempt, Finding
 from apps.dashboard.setup_stores import add_cluster
-from apps.live import presence
-from apps.live.answers import BROKER_ERRORS
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets import backends
 from apps.targets.models import Target
 from apps.targets.names import find_row
-from chaosboard.management.verdicts import VerdictCommand
+from chaosboard.management.verdicts import NO_WORKER, VerdictCommand, has_worker
 from engine.assessment import Options, Plan, Try
 from engine.assessment.commands import live_progress, verification
 from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS
@@ -42,7 +40,6 @@ from engine.target import urls
 POLL_INTERVAL = 0.5  # seconds
 MAX_ABSENCE = 300.0  # seconds without a worker, as during an upgrade, until the command stops the assessment
 FOLLOWED = ("phase", "fault", "note", "fact")  # the kinds of events that the follower reads
-NO_WORKER = "No worker is running. Start chaosboard."
 
 State = Assessment.State
 
@@ -131,7 +128,7 @@ def _assess(arguments: Namespace) -> int:
     if assessment.active:
         services.limit_wait(assessment, wait)
     print(f"Assessment {assessment.pk}: {links.absolute(assessment.get_absolute_url())}", flush=True)
-    if assessment.active and not _has_worker():
+    if assessment.active and not has_worker():
         print(f"warning: {NO_WORKER}", file=sys.stderr)
     with status_line.Status("Waiting for the first run") as line:
         follower = assess_progress.Follower(Plan.from_dict(assessment.plan), line, old, verbose=verbose)
@@ -225,17 +222,11 @@ def _follow(assessment: Assessment, news: "_News") -> str:
         news.pass_on()
         if not assessment.active:
             return ""
-        if _has_worker():
+        if has_worker():
             served_at = monotonic()
         elif monotonic() - served_at >= MAX_ABSENCE:
             return NO_WORKER
         sleep(POLL_INTERVAL)  # other processes do the work
-
-
-def _has_worker() -> bool:
-    with suppress(*BROKER_ERRORS):
-        return any(process.alive and "runs" in process.queues for process in presence.processes())
-    return False
 
 
 class _News:

@@ -11,14 +11,14 @@ from django.core.management.base import CommandError, CommandParser
 
 from apps import links
 from apps.experiments.models import Experiment
-from apps.experiments.services import import_experiment
+from apps.experiments.services import find_exported, import_experiment, planned
 from apps.reports.files.exports import as_junit
 from apps.runs import services
 from apps.runs.models import Figures, Run
 from apps.runs.results import record_of, result_of
 from apps.runs.scoring import baseline
 from apps.targets.names import find_row
-from chaosboard.management.verdicts import VerdictCommand
+from chaosboard.management.verdicts import NO_WORKER, VerdictCommand, has_worker
 from engine.assessment.runs import findings_of
 from engine.errors import EngineError
 from engine.formats import document
@@ -28,6 +28,7 @@ from engine.judge.histories.story import example_lines
 from engine.judge.result import with_reason
 from engine.judge.users import key_figures
 from engine.records.verdict import Verdict
+from engine.run.commands.run_command import show_plan
 from engine.runtime.crash import wording
 
 POLL_INTERVAL = 0.5  # seconds
@@ -46,6 +47,12 @@ class Command(VerdictCommand):
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("experiment", metavar="NAME_OR_FILE")
         parser.add_argument("--wait", action="store_true", help="wait for the verdict")
+        parser.add_argument(
+            "--no-save", action="store_true", help="refuse a file that differs from the stored experiment"
+        )
+        parser.add_argument(
+            "--dry-run", action="store_true", help="print the plan without running it; implies --no-save"
+        )
         parser.add_argument("--json", metavar="OUT", help="write the result to this file; implies --wait")
         parser.add_argument("--junit", metavar="OUT", help="write the report as JUnit XML; implies --wait")
         parser.add_argument(
@@ -83,8 +90,13 @@ class Command(VerdictCommand):
         by = getpass.getuser()
         try:
             base = self._baseline(options)
+            saves = not (options["no_save"] or options["dry_run"])
+            experiment = self._experiment(options["experiment"], by, saves)
+            if options["dry_run"]:
+                show_plan(planned(experiment.current.to_engine(), experiment.target))
+                return
             run = services.request_run(
-                self._experiment(options["experiment"], by),
+                experiment,
                 by=by,
                 trigger="command",
                 target_version=options["target_version"][:100],
@@ -94,6 +106,8 @@ class Command(VerdictCommand):
             raise CommandError(str(error), returncode=BAD_INPUT) from None
         self.stdout.write(f"run {run.pk}: {run.name}: {links.absolute(run.get_absolute_url())}")
         if options["wait"] or options["json"] or options["junit"] or base:
+            if options["no_save"] and not has_worker():  # a user of `chaosboard run` may not expect one
+                self.stderr.write(f"warning: {NO_WORKER}")
             run = self._follow(run)
             worse = self._worse(run, *base) if base else False
             if options["junit"]:
@@ -115,8 +129,8 @@ class Command(VerdictCommand):
             self.stdout.write(f"not worse than run {base.run_id}")
         return bool(differences)
 
-    def _experiment(self, wanted: str, by: str) -> Experiment:
-        """The stored experiment of that name, or the one in the file of that name, which is then stored."""
+    def _experiment(self, wanted: str, by: str, saves: bool) -> Experiment:
+        """The stored experiment of that name, or the one in the file of that name, which is stored if `saves` is set."""
         if stored := find_row(Experiment.objects.all(), wanted):
             return stored
         path = Path(wanted)
@@ -127,7 +141,7 @@ class Command(VerdictCommand):
                 text = document.read_text(file, str(path))
         except OSError as error:
             raise CommandError(f"Can't read {path}: {error}", returncode=BAD_INPUT) from None
-        return import_experiment(text, by=by)
+        return import_experiment(text, by=by) if saves else find_exported(text)
 
     def _follow(self, run: Run) -> Run:
         last = 0

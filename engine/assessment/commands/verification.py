@@ -46,7 +46,7 @@ def finding_of(key: str, report: Report) -> Finding:
 
 def options_for(finding: Finding, chosen: Options = Options()) -> Options:  # noqa: B008 - it is frozen
     """Keeps what a person has `chosen` to allow, and the settings of the test data."""
-    kept = {name: getattr(chosen, name) for name in ("restart", "allow_data_loss", "like")}
+    kept = {name: getattr(chosen, name) for name in ("restart", "allow_data_loss", "stateless", "like")}
     traits = [questions.named(case.question).traits for case in finding.cases]
     command = chosen.failover_command if any(questions.Trait.HANDS_OVER in each for each in traits) else ""
     locks = any(questions.Trait.TAKES_LOCKS in each for each in traits)

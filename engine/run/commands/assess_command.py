@@ -1,5 +1,6 @@
 """`python -m engine assess`: plans the experiments for an application, runs them, and reports the findings."""
 
+import getpass
 import os
 import shlex
 import signal
@@ -16,7 +17,8 @@ from engine import state as files
 from engine.assessment import Options, Plan, Step, Try
 from engine.assessment.cluster import failover_command
 from engine.assessment.cluster import planning as of_store
-from engine.assessment.commands import changes, live_progress, sarif, verification
+from engine.assessment.commands import changes, handover, live_progress, sarif, verification
+from engine.assessment.lists.file import DEFAULT_ENVIRONMENT
 from engine.assessment.plan_parts import CHECK, FINDINGS, Known
 from engine.assessment.plans import data_loss, planning
 from engine.assessment.plans.plan_scope import Scope
@@ -207,22 +209,22 @@ def assess(arguments: Any) -> int:
         if url
         else None
     )
-    described = Described.of_document(document, {}) if document else Described.read(file)
+    described = Described.of_document(document) if document else Described.read(file)
     described = replace(described, services=data_loss.mark_stateless(described.services, arguments.stateless))
     if ssh and not url:
         described = replace(described, services=tuple(ssh.in_services(described.services)))
         ssh.refuse_unreached(described.entry)
     old, wait = read_baseline(arguments), wait_of(arguments)
     options, verbose = options_of(arguments, described.fail_on), arguments.verbose
-    options = replace(options, failover_command=options.failover_command or described.failover_command)
-    with_ssh = _with_ssh(arguments, described) if url and not options.failover_command else ""
     if key := getattr(arguments, "verify", None):
         verified = verification.finding_of(key, old or _latest(state, file, name))
         options = verification.options_for(verified, options)
-    options = replace(options, max_lost_writes=described.file.expect.lost_writes or 0)
+    options = described.add_settings(options)
+    with_ssh = _with_ssh(arguments, described) if url and not options.failover_command else ""
     if arguments.dry_run:
         with status_line.Status(live_progress.PLANNING), prepared(described.services, links_only=True):
-            print_plan(_plan(described, options, is_dry=True), backends.lines(described.services))
+            plan = described.narrow_to_tests(_plan(described, options, is_dry=True), options)
+            print_plan(plan, backends.lines(described.services))
         if with_ssh:
             print(with_ssh)
         return 0
@@ -245,7 +247,9 @@ def assess(arguments: Any) -> int:
                 )
         else:
             line.begin(live_progress.PLANNING)
-            plan = _plan(described, options, writes=not files.halted(state))
+            plan = described.narrow_to_tests(
+                _plan(described, options, writes=not files.halted(state)), options
+            )
             if key:
                 verification.refuse_left_out(verified, plan)
             (print_plan if verbose or url else print_short_plan)(plan, backends.lines(described.services))
@@ -255,7 +259,7 @@ def assess(arguments: Any) -> int:
                         print(with_ssh, end="\n\n")
                     confirm(plan, is_confirmed=arguments.yes)
                 files.write(file, document)
-            journal.begin(plan)
+            journal.begin(plan, handover.Origin(time.time(), _user(), options, arguments.target_version))
         follower = Follower(plan, line, old, verbose=verbose)
         keeper = _Keeper(plan, journal, described, state, follower, wait)
         keeper.is_checked = options.allow_data_loss or not arguments.resume
@@ -266,6 +270,8 @@ def assess(arguments: Any) -> int:
                 time.sleep(loop.advance(keeper))  # while a person restarts a service
         is_done = keeper.state == "done"
         line.begin("Finishing")
+        if files.has_dashboard(state) and not (key or is_finished):
+            keeper.hand_over()
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
     if key:
@@ -276,6 +282,13 @@ def assess(arguments: Any) -> int:
     if with_ssh:
         print(f"\n{with_ssh}")
     return status
+
+
+def _user() -> str:
+    """Returns the name of the system user, or "" in a container whose user has none."""
+    with suppress(KeyError, OSError):
+        return getpass.getuser()
+    return ""
 
 
 def _choices(arguments: Any) -> list[str]:
@@ -380,9 +393,28 @@ class _Keeper(loop.Keeper):
         self.ends.append((tried, time.monotonic()))
         self.follower.end_run(step, self.journal.tries)
 
+    def hand_over(self) -> None:
+        """Leaves the assessment for the dashboard on this host, if it has a run."""
+        steps = {tried.run: tried.step for tried in self.journal.tries if tried.run}
+        if not (steps and (origin := self.journal.origin)):
+            return
+        environment = self.described.application.environment
+        whole = handover.Handover(
+            origin,
+            self.plan,
+            "" if environment == DEFAULT_ENVIRONMENT else environment,
+            {service.name: handover.location(service) for service in self.described.file.targets},
+            steps,
+            is_done=self.state == "done",
+            reason=self.reason if self.state in ("stopped", "done") else "",
+        )
+        handover.leave(self.state_directory, whole)
+
     def _refuse_new_risks(self, step: Step) -> None:
         """Checks the whole plan before its first fault. A store may be down until then, and give no evidence."""
         services, record = self.described.found().services, Record(self.plan, self.journal.tries)
+        if step.is_experiment:  # a user has chosen its faults
+            return
         if step.questions:
             open_steps = filter(None, map(record.open_part, self.plan.steps))
             data_loss.refuse_resume(self.plan, open_steps, services, live=True)

@@ -1,23 +1,27 @@
 """The application that a file describes, and the state of its latest assessment on this host."""
 
 import hashlib
+import os
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
-from typing import Any
 
-from engine import drivers, experiment
+from engine import drivers
 from engine import state as files
-from engine.assessment import Plan, Step, Try
+from engine.assessment import Options, Plan, Step, Try
 from engine.assessment.cluster import failover_command
-from engine.assessment.plan_parts import FAIL_ON, FINDINGS
+from engine.assessment.commands.handover import Origin
+from engine.assessment.lists import file as application_file
+from engine.assessment.lists import selection
+from engine.assessment.lists.file import ApplicationFile
+from engine.assessment.plan_parts import DEFECTS, FINDINGS, TIPPING_POINT
 from engine.assessment.plans.plan_scope import probe_of
 from engine.drivers.shared import backends
-from engine.errors import BadInput, EngineError, Problem, Refused, shape
+from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment, sizes
 from engine.formats.json_object import Json
 from engine.formats.text import join
@@ -26,7 +30,7 @@ from engine.judge.result import Result
 from engine.parameters import build
 from engine.probes import REGISTRY as PROBES
 from engine.run.commands import assess_aborts
-from engine.run.commands.run_command import text_of
+from engine.run.commands.input_file import text_of
 from engine.run.preparation import refusals
 from engine.runtime.installation import MANAGE
 from engine.target import Node, Target
@@ -45,7 +49,7 @@ class Described:
     services: tuple[Target, ...]
     journeys: tuple[Json, ...]
     file: Experiment
-    fail_on: str = FINDINGS
+    application: ApplicationFile
     failover_command: str = ""
 
     @classmethod
@@ -53,19 +57,16 @@ class Described:
         """The file may be any experiment with `targets`. Raises BadInput."""
         if not file.exists() and not file.suffix:
             raise Refused(f"There is no file {file}.", f"For a stored service, use: {MANAGE} assess NAME")
-        data, lines = experiment.load(text_of(file))
-        if not isinstance(data, Mapping):
-            raise BadInput([Problem(str(file), f"Must be a mapping with `targets`, not {shape(data)}.")])
-        if not data.get("targets"):
-            raise BadInput([Problem("targets", "Describe the entry service and its dependencies.")])
-        return cls.of_document(data, lines)
+        return cls.of_application(application_file.load(text_of(file), os.environ))
 
     @classmethod
-    def of_document(cls, data: Mapping[str, Any], lines: Mapping[str, int]) -> "Described":
-        """`lines` has the line of each key in its file. Raises BadInput."""
-        data = dict(data)
-        if (fail_on := data.pop("fail_on", FINDINGS)) not in FAIL_ON:
-            raise BadInput([Problem("fail_on", f"Use {' or '.join(FAIL_ON)}.", lines.get("fail_on"))])
+    def of_document(cls, data: Json) -> "Described":
+        """Takes what a file would have. Raises BadInput."""
+        return cls.of_application(application_file.read(data, {}))
+
+    @classmethod
+    def of_application(cls, application: ApplicationFile) -> "Described":
+        data, lines = application.as_experiment, application.lines
         command = failover_command.read(data.pop(failover_command.OPTION, None))
         is_guarded = bool(data.get("abort_when"))  # its conditions name the probes that a run of it has
         probes = {} if is_guarded else {"steady_state": [{"probe": "tcp"}]}
@@ -84,13 +85,66 @@ class Described:
             for s in map(backends.pinned, found.targets)
         )
         journeys = tuple(journey.to_dict() for journey in found.journeys)
-        return cls(found.target, services, journeys, found, fail_on, command)
+        return cls(found.target, services, journeys, found, application, command)
+
+    @property
+    def fail_on(self) -> str:
+        """A list of tests lets risks pass by default, as in the dashboard."""
+        return str(
+            self.application.settings.get("fail_on", DEFECTS if self.application.has_tests else FINDINGS)
+        )
+
+    def add_settings(self, options: Options) -> Options:
+        """Returns the options of a command with the file's settings and objectives, where the command has none."""
+        settings, objectives = self.application.settings, self.application.objectives
+        names = ("restart", "allow_data_loss", "locks", "like")
+        limits = objectives.get("max_lost_writes"), self.file.expect.lost_writes
+        options = replace(
+            options,
+            failover_command=options.failover_command or self.failover_command,
+            max_lost_writes=int(min((limit for limit in limits if limit is not None), default=0)),
+            **{name: getattr(options, name) or settings[name] for name in names if name in settings},
+        )
+        if _chooses_tests(options):
+            return options
+        asked = sorted({test.question for test in self.application.questions})
+        has_search = TIPPING_POINT in asked if self.application.has_tests else settings.get("tipping_point")
+        return replace(options, also=tuple(asked), tipping_point=options.tipping_point or bool(has_search))
+
+    def narrow_to_tests(self, plan: Plan, options: Options) -> Plan:
+        """Returns the plan of the file's `tests`, unless it has none or the options choose others. Raises BadInput."""
+        application = self.application
+        if not application.has_tests or _chooses_tests(options):
+            return plan
+        if not (application.questions or application.experiments):
+            why = "The list is empty. Add a test, or remove `tests` to run all that chaosboard proposes."
+            raise BadInput([Problem("tests", why, application.lines.get("tests"))])
+        planned = [test.place for test in selection.tests_in(plan, plan.steps)]
+        places = application.places(planned)
+        places += [place for place in planned if place.question == TIPPING_POINT and place not in places]
+        experiments = [selection.experiment_step(saved.experiment) for saved in application.experiments]
+        return selection.narrowed(plan, places, experiments)
 
     def experiment(self, step: Step) -> Experiment:
         """With the services and abort conditions that the file has now, also for a step that was planned earlier."""
         self.service(step.service)
-        planned = replace(Experiment.from_dict(step.document), targets=self.services)
-        return assess_aborts.guarded(planned, step, self.file)
+        if not step.is_experiment:
+            planned = replace(Experiment.from_dict(step.document), targets=self.services)
+            return assess_aborts.guarded(planned, step, self.file)
+        for saved in self.application.experiments:
+            if saved.experiment.name == step.title:
+                return self.add_services(saved.experiment)
+        raise Refused(f"The file no longer has the test “{step.title}”.", "Assess again without --resume.")
+
+    def add_services(self, experiment: Experiment) -> Experiment:
+        """Returns a saved experiment with the file's services, each with its journeys, as the dashboard has them."""
+        services = []
+        for service in self.services:
+            own = [each for each in self.journeys if (each.get("service") or self.entry) == service.name]
+            replaced = {journey["name"] for journey in own}
+            kept = (journey for journey in service.journeys if journey.get("name") not in replaced)
+            services.append(replace(service, journeys=(*own, *kept)))
+        return replace(experiment, targets=tuple(services))
 
     def service(self, name: str) -> Target:
         for service in self.services:
@@ -101,6 +155,12 @@ class Described:
     def found(self) -> "Described":
         """With the nodes that selectors find. The plan lists a service without any as not tested."""
         return replace(self, services=tuple(map(_with_nodes, self.services)))
+
+
+def _chooses_tests(options: Options) -> bool:
+    return bool(
+        options.only or options.verifies or options.quick or options.known or options.failover_command
+    )
 
 
 def _with_nodes(service: Target) -> Target:
@@ -172,10 +232,17 @@ class Journal:
             self._folder.mkdir(exist_ok=True)
         self.tries: list[Try] = []
 
-    def begin(self, plan: Plan) -> None:
+    @property
+    def origin(self) -> Origin | None:
+        """It is missing for an assessment of an earlier release."""
+        stored = files.read(self._folder / "origin.json")
+        return Origin.from_dict(stored) if stored else None
+
+    def begin(self, plan: Plan, origin: Origin | None = None) -> None:
         files.remove(self._folder / "plan.json")
         for path in self._folder.glob("try-*.json"):
             files.remove(path)
+        files.write(self._folder / "origin.json", origin and origin.to_dict())
         files.write(self._folder / "plan.json", plan.to_dict())
 
     def resume(self) -> Plan:

@@ -6,6 +6,7 @@ The analysis is imported where it is used: a dry run and a mistake in the file n
 import contextlib
 import json
 import os
+import re
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
@@ -17,16 +18,16 @@ from typing import TYPE_CHECKING, Any
 from engine import drivers, experiment, inspection
 from engine import state as files
 from engine.drivers.shared import backends
-from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable
+from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable, suggest
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
-from engine.formats import document, trace_links, units
+from engine.formats import trace_links, units
 from engine.formats.text import expectation, shown, verdict_line
 from engine.records.ending import StopReason
 from engine.records.events import Event
 from engine.records.verdict import Judgement, Verdict
+from engine.run.commands.input_file import text_of
 from engine.runtime import terminal
 from engine.runtime.crash import wording
-from engine.runtime.installation import FILES, INSTALLED
 from engine.target import Target, why_too_many_nodes
 from engine.target.progress_labels import NodeLabels
 from engine.undo.restarts import exited_nodes
@@ -39,12 +40,20 @@ if TYPE_CHECKING:
 
 def arguments(parser: Any) -> None:
     parser.add_argument("file", type=Path)
+    parser.add_argument(
+        "--services",
+        type=Path,
+        metavar="FILE",
+        help="take the services from this application's file, for an experiment without `targets`",
+    )
     parser.add_argument("--json", type=Path, metavar="OUT", help="write the result to this file")
     parser.add_argument("--dry-run", action="store_true", help="print the plan without running it")
 
 
 def run(arguments: Any) -> int:
     definition = read(arguments.file)
+    if arguments.services:
+        definition = _add_services(definition, arguments.services)
     target = service_of(definition)
     if arguments.dry_run:
         needs_leader = any(step.fault.needs_leader() for step in definition.faults if not step.service)
@@ -59,7 +68,7 @@ def run(arguments: Any) -> int:
         _refuse_unstartable(destinations.bound(watching), target)
         for note in plan.notes(watching, target):
             print(note)
-        return _show_plan(planned)
+        return show_plan(planned)
     for line in backends.lines(
         [target, *(s for s in definition.targets if s.name in definition.fault_services)]
     ):
@@ -68,6 +77,23 @@ def run(arguments: Any) -> int:
         for note in plan.notes(definition, target):
             print(note)
     return _run_and_report(definition, target, arguments)
+
+
+def _add_services(definition: Experiment, file: Path) -> Experiment:
+    """Returns the experiment with the services and journeys of an application's file. Raises BadInput."""
+    from engine.assessment.lists.file import services_in
+    from engine.run.commands.assess_file import Described
+
+    if definition.targets:
+        raise BadInput(
+            [Problem("--services", "The experiment has its own `targets`. Remove them, or this option.")]
+        )
+    described = Described.read(file)
+    known = [service.name for service in described.services]
+    for name in services_in(dict(definition.to_document())):
+        if name not in known:
+            raise BadInput([Problem("--services", f"{file} has no service {name!r}; {suggest(name, known)}")])
+    return described.add_services(definition)
 
 
 def _run_and_report(definition: Experiment, target: Target, arguments: Any) -> int:
@@ -177,7 +203,12 @@ def service_of(definition: Experiment) -> Target:
     """The service that the experiment describes, with its nodes found. Raises BadInput where it describes none."""
     if not definition.targets:
         raise BadInput(
-            [Problem("targets", "Describe the service in the file, or run the experiment in chaosboard.")]
+            [
+                Problem(
+                    "targets",
+                    "Describe the services in the file, or add --services with the application's file.",
+                )
+            ]
         )
     target = drivers.find(next(t for t in definition.targets if t.name == definition.target))
     if why := why_too_many_nodes(target.nodes):
@@ -217,6 +248,9 @@ def read(file: Path) -> Experiment:
     from engine import exchange
 
     text = text_of(file)
+    if len(re.findall(r"^target:", text, re.MULTILINE)) > 1 and re.search(r"^targets:", text, re.MULTILINE):
+        why = "is written twice. Keep an experiment and its application in two files, and add --services APPLICATION.yaml."
+        raise BadInput([Problem("target", why)])
     imported = exchange.read(text, environment=os.environ)
     if imported is None:
         return sizes.accept(*experiment.load(text))
@@ -226,15 +260,6 @@ def read(file: Path) -> Experiment:
     if not imported.document["faults"]:
         raise BadInput([Problem("faults", f"Found no {imported.tool} action with a matching fault.")])
     return sizes.accept(imported.document)
-
-
-def text_of(file: Path) -> str:
-    """The file's text. An installed chaosboard brings its own `examples/`, for files that are missing here."""
-    if INSTALLED and file.parts[:1] == ("examples",) and not file.exists() and (FILES / file).is_file():
-        file = FILES / file
-        print(f"Using chaosboard's example {file}", file=sys.stderr)
-    with file.open("rb") as stream:
-        return document.read_text(stream, str(file))
 
 
 def _leader(target: Target) -> str | None:
@@ -257,7 +282,7 @@ def _refuse_unstartable(definition: Experiment, target: Target) -> None:
                 step.fault.rehearse(service)
 
 
-def _show_plan(planned: plan.Plan) -> int:
+def show_plan(planned: plan.Plan) -> int:
     for line in planned.backends:
         print(line)
     if planned.watched:

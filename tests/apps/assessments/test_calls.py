@@ -151,7 +151,7 @@ def test_the_command_says_by_its_status_whether_the_finding_is_fixed(
         return 0
 
     first = stored_calls.assessed(shop)
-    monkeypatch.setattr(assess, "_has_worker", lambda: True)
+    monkeypatch.setattr(assess, "has_worker", lambda: True)
     assert [status("crash:shop"), status(KEY, WEAK[2:3]), status(KEY), status(KEY, FIXED)] == [3, 1, 2, 0]
     assert Finding.objects.get(key=KEY).state == "closed"
     assert services.latest(shop) == first

@@ -98,7 +98,7 @@ def status_of(shop: Target, monkeypatch: pytest.MonkeyPatch) -> Callable[..., ob
     """Calls the command. Whenever it would sleep, one run ends."""
 
     def call(changes: Changes, *arguments: object) -> object:
-        monkeypatch.setattr(assess, "_has_worker", lambda: True)
+        monkeypatch.setattr(assess, "has_worker", lambda: True)
         monkeypatch.setattr(assess, "sleep", lambda _: perform(Assessment.objects.all()[0], changes, runs=1))
         try:
             call_command("assess", *map(str, arguments))
@@ -141,7 +141,7 @@ def test_the_command_stops_what_it_no_longer_waits_for(status_of: Any, monkeypat
     assert (status_of({}, "shop", "--resume"), Assessment.objects.get().state) == (1, "done")
 
     monkeypatch.setattr(assess, "MAX_ABSENCE", 0)
-    monkeypatch.setattr(assess, "_has_worker", lambda: False)
+    monkeypatch.setattr(assess, "has_worker", lambda: False)
     with pytest.raises(SystemExit, match="2"):
         call_command("assess", "shop")
     assert Assessment.objects.all()[0].reason == "No worker is running. Start chaosboard."

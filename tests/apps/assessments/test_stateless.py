@@ -72,7 +72,7 @@ def test_the_command_marks_a_service_for_one_assessment_of_one_version(shop, mem
         )
         perform(assessment, {}, 1)
 
-    monkeypatch.setattr(assess, "_has_worker", lambda: True)
+    monkeypatch.setattr(assess, "has_worker", lambda: True)
     monkeypatch.setattr(assess, "sleep", work)
     call_command("assess", "shop", "--only", "db#restart", "--stateless", "db", "--version", "1.4.2")
     attempt = Assessment.objects.get(verdict="held").attempts.get()

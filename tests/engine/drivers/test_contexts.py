@@ -46,7 +46,7 @@ def dry_run(service, folder):
     document = {"name": "test", "targets": [service.to_dict()], "faults": [{"for": "1s", "kill": {}}]}
     document["steady_state"] = [{"probe": "worker"}]
     (file := folder / "test.yaml").write_text(json.dumps(document))
-    run_command.run(Namespace(file=file, dry_run=True))
+    run_command.run(Namespace(file=file, services=None, dry_run=True))
 
 
 @pytest.mark.parametrize("switch", ["use", "DOCKER_CONTEXT", "DOCKER_HOST"])

@@ -87,7 +87,7 @@ def test_a_mistake_in_the_command_is_named(given, why):
 def test_a_file_names_the_command_and_its_secrets_are_sealed(tmp_path, monkeypatch):
     monkeypatch.setenv("CHAOSBOARD_STATE", str(tmp_path))
     command = ["REGION=west", "API_TOKEN=not-for-the-plan", "cloud", "size=2"]
-    described = Described.of_document({"targets": [store().to_dict()], "failover_command": command}, {})
+    described = Described.of_document({"targets": [store().to_dict()], "failover_command": command})
     parameters = failover_command.parameters(described.failover_command)
     assert (parameters["command"], parameters["env"]["REGION"]) == (["cloud", "size=2"], "west")
     assert parameters["env"]["API_TOKEN"].startswith("sealed:")

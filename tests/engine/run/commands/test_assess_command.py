@@ -13,13 +13,18 @@ from unittest.mock import Mock
 import pytest
 
 from engine.__main__ import main
-from engine.assessment import Step, Try
+from engine.assessment import Options, Step, Try
+from engine.assessment.commands import handover
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.plans import planning
 from engine.assessment.signs import tipping
 from engine.drivers.process import Process
 from engine.errors import EngineError
 from engine.experiment import Experiment
+from engine.formats.document import dump
+from engine.judge.result import Result
+from engine.records.causes import aborts
+from engine.records.verdict import Verdict
 from engine.run.commands import assess_command, assess_file
 from engine.run.commands.assess_file import Described
 from engine.run.commands.assess_progress import print_plan, print_short_plan
@@ -33,7 +38,7 @@ from tests.support.runs.wardens import end_warden
 
 SIMULATED = {"name": "sim", "kind": "memory", "nodes": [{"address": "127.0.0.1:1", "driver": {"memory": {}}}]}
 LIMIT = {"tolerance": {"availability": "< 20%"}, "over": "1s"}
-GUARDED = {
+GUARDED: dict[str, Any] = {
     "targets": [{**SIMULATED, "name": "web", "kind": "http", "depends_on": ["sim"]}, SIMULATED],
     "connection": {"path": "/ready"},
     "journeys": [{"name": "order", "steps": [{"get": "/"}]}],
@@ -109,7 +114,7 @@ def test_a_dry_run_plans_for_nodes_that_it_does_not_start(
 @pytest.mark.parametrize(
     ("text", "words", "error"),
     [
-        ("[]", [], "Must be a mapping with `targets`, not a list"),
+        ("[]", [], "must be a mapping with `targets`, not a list"),
         ("targets: [{}]\nfail_on: risks", [], "line 2, fail_on: Use findings or defects."),
         ("target: shop", [], "targets: Describe the entry service"),
         (
@@ -147,6 +152,86 @@ def test_the_option_or_else_the_file_says_whether_risks_fail(
     assert (assess(), assess("--resume", "--fail-on", "defects")) == (1, 0)
     (folder / "app.yaml").write_text(json.dumps({"targets": [SIMULATED], "fail_on": "defects"}))
     assert (assess(), assess("--fail-on", "findings")) == (0, 1)
+
+
+PAUSE = {
+    "name": "sim pauses",
+    "target": "sim",
+    "steady_state": [{"probe": "memory"}],
+    "faults": [{"for": "1s", "pause": {"nodes": "one"}}],
+}
+LISTED = {
+    "targets": GUARDED["targets"],
+    "journeys": GUARDED["journeys"],
+    "tests": [{"service": "web", "question": "node-killed"}, PAUSE],
+    "schedule": "weekdays at 9:30",
+}
+
+
+def test_the_tests_of_a_file_are_its_plan(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (folder / "app.yaml").write_text(json.dumps(LISTED))
+    assert assess("--dry-run") == 0
+    said = capsys.readouterr()
+    assert re.findall(r"^ +\d+  (.*?) +\d+ s", said.out, re.MULTILINE) == [
+        "web",
+        "(experiment sim pauses)",
+    ]
+    assert "ignores" not in said.err
+    assert assess("--dry-run", "--only", "sim") == 0
+    assert "sim pauses" not in capsys.readouterr().out
+
+    ran: list[Experiment] = []
+
+    def perform(definition: Experiment, *_: object) -> tuple[Result, Path]:
+        ran.append(definition)
+        reason = aborts.by_condition("availability below 20%")
+        return Result(verdict=Verdict.VIOLATED, ending="aborted", ending_reason=reason), folder / "cli-1"
+
+    monkeypatch.setattr(assess_command, "perform", perform)
+    (folder / "app.yaml").write_text(json.dumps(LISTED | {"tests": [PAUSE]}))
+    (folder / "site").touch()
+    assert assess("--junit", "out.xml", "--version", "1.4.2") == 1
+    assert "not finished" not in capsys.readouterr().err  # its abort condition ends only its own run
+    assert [(each.name, [len(s.journeys) for s in each.targets]) for each in ran] == [("sim pauses", [1, 0])]
+    assert "sim pauses" in (folder / "out.xml").read_text()
+    (left,) = (handover.Handover.from_dict(json.loads(f.read_text())) for f in handover.waiting(folder))
+    assert (left.origin.version, left.is_done, list(left.steps)) == ("1.4.2", True, ["cli-1"])
+
+
+def test_a_listed_question_still_spares_existing_data(
+    folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    services = [GUARDED["targets"][0], {**SIMULATED, "kind": "tcp"}]
+    file = {"targets": services, "tests": [{"service": "sim", "question": "node-killed"}]}
+    for more, is_killed in (({}, False), ({"allow_data_loss": True}, True)):
+        (folder / "app.yaml").write_text(json.dumps(file | more))
+        assert assess("--dry-run") == 0
+        assert ("Kills nodes of sim." in capsys.readouterr().out) == is_killed
+
+
+def test_the_objectives_of_a_file_limit_the_lost_writes() -> None:
+    described = Described.of_document({"targets": [SIMULATED], "objectives": {"max_lost_writes": 5}})
+    assert described.add_settings(Options()).max_lost_writes == 5
+
+
+def test_an_exported_experiment_takes_the_services_of_the_file(
+    folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (folder / "app.yaml").write_text(application := dump(LISTED | {"target": "web"}))
+    (folder / "export.yaml").write_text(dump(PAUSE))
+    assert main(["run", "export.yaml", "--dry-run"]) == 3
+    assert "add --services" in capsys.readouterr().err
+    assert main(["run", "export.yaml", "--services", "app.yaml", "--dry-run"]) == 0
+    assert "Journey order on web" in capsys.readouterr().out
+
+    (folder / "export.yaml").write_text(dump(PAUSE | {"target": "simm"}))
+    assert main(["run", "export.yaml", "--services", "app.yaml"]) == 3
+    assert "did you mean 'sim'" in capsys.readouterr().err
+    (folder / "both.yaml").write_text(dump(PAUSE) + application)
+    assert main(["run", "both.yaml"]) == 3
+    assert "add --services" in capsys.readouterr().err
 
 
 def test_an_unknown_option_is_bad_input() -> None:
