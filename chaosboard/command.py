@@ -13,6 +13,8 @@ OF_BOARD = {
     "test": "run all tests of an application, as a pipeline does",
     "manage": "run a dashboard command; `manage help` lists them",
     "mcp": "serve MCP on standard input and output, for assistants",
+    "export": "print an application's services, tests and schedule as YAML",
+    "apply": "make the dashboard match an application's file",
 }
 FILE_ENDINGS = (".yaml", ".yml", ".json")
 # A shell that is set up for another Django project may have these, and they would override chaosboard's settings.
@@ -136,6 +138,11 @@ def _board(name: str, arguments: list[str]) -> int:
         from chaosboard.mcp.__main__ import main as serve
 
         return serve()
+    if name in ("export", "apply"):
+        crash.exit_inconclusive()
+        from chaosboard.management import application_files
+
+        return terminal.exit_status(application_files.main(name, arguments))
     from chaosboard.supervisor.__main__ import main as supervise
 
     sys.argv = [f"chaosboard {name}", *arguments, *(["--demo"] if name == "demo" else [])]

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from django.core.management import BaseCommand, get_commands, load_command_class
 
 from chaosboard.command import OF_BOARD
+from chaosboard.management import application_files
 from chaosboard.management.pipeline.command import make_parser
 from chaosboard.supervisor.__main__ import parser_of
 from engine.__main__ import _parser
@@ -47,6 +48,11 @@ def commands_in_words() -> str:
 
 def _of_board() -> Iterator[tuple[str, argparse.ArgumentParser]]:
     for name, about in OF_BOARD.items():
+        if name in ("export", "apply"):
+            parser = application_files.make_parser(name)
+            parser.description = about
+            yield name, parser
+            continue
         parents = [parser_of(name)] if name in ("up", "demo") else []
         parents += [make_parser()] if name == "test" else []
         parser = argparse.ArgumentParser(description=about, parents=parents, add_help=False)

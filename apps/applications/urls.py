@@ -9,6 +9,7 @@ urlpatterns = [
     path("<int:pk>/map/", views.service_map, name="map"),
     path("<int:pk>/findings/", views.findings, name="findings"),
     path("<int:pk>/history/", views.history, name="history"),
+    path("<int:pk>/yaml/", views.download, name="download"),
     path("<int:pk>/edit/", actions.edit, name="edit"),
     path("<int:pk>/propose/", actions.propose, name="propose"),
     path("<int:pk>/choose/", actions.choose, name="choose"),

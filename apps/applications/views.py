@@ -4,11 +4,13 @@ from django.core.paginator import Paginator
 from django.db.models import Q, QuerySet
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
+from django.utils.text import slugify
 from django.views.decorators.http import require_safe
 
 from apps import paging
 from apps.applications import lookup
 from apps.applications.content import Content
+from apps.applications.files import exporting
 from apps.applications.lookup import Application
 from apps.assessments import finding_list, queries
 from apps.assessments.lists import joining, states
@@ -62,6 +64,15 @@ def render_tab(
         "open_findings": _open_findings(application).count(),
     }
     return render(request, f"applications/{tab}.html", context | more, status=status)
+
+
+@require_safe
+def download(request: HttpRequest, pk: int) -> HttpResponse:
+    application = lookup.of_entry(pk)
+    headers = {
+        "Content-Disposition": f'attachment; filename="{slugify(application.name) or "application"}.yaml"'
+    }
+    return HttpResponse(exporting.export(application), "application/yaml; charset=utf-8", headers=headers)
 
 
 @require_safe

@@ -1,8 +1,8 @@
 """Registering, changing, deleting and checking services."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import nullcontext, suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import replace
 from itertools import product
 from typing import NamedTuple, cast
@@ -54,6 +54,23 @@ class Change(NamedTuple):
     by: str
 
 
+class NodeChange(NamedTuple):
+    """What saving or deleting a service does outside the database. `known` are its former nodes by their names."""
+
+    described: EngineTarget = EngineTarget("", ())
+    known: Mapping[str, EngineNode] = {}
+    has_new_entry: bool = False
+
+    @contextmanager
+    def examined(self, *, force: bool) -> Iterator[None]:
+        """Checks the new nodes before the body, and releases the former ones if it succeeds. Raises BadInput."""
+        with examine(self.described, known=self.known, force=force):
+            if self.has_new_entry and not force:
+                examine_entry(self.described)
+            yield
+        release(self.known.values(), keeping=self.described.nodes)
+
+
 ON_CHANGE: list[Callable[[Change], None]] = []  # other apps add what follows, in the same transaction
 BEFORE_DELETION: list[Callable[[Target], None]] = []  # other apps add what must end with a service
 # stores the `journeys` of a document; the last argument says whether the service keeps no others
@@ -70,6 +87,7 @@ def save_target(
     former_names: Mapping[str, str] | None = None,
     may_break: bool = True,
     version: int | None = None,
+    postponed: list[NodeChange] | None = None,
 ) -> Target:
     """Stores the service described by `data` in one transaction.
 
@@ -79,6 +97,7 @@ def save_target(
     answer; raises Refused during a run, or if `version` is stale. Without `may_break`, it raises `uses.WouldBreak`
     if the change would break what depends on the service.
     `former_names` are those of renamed nodes, by their new names.
+    With `postponed`, no node is checked, started or released. That work is added to the list.
     """
     if instance is not None and _has_active_run(instance):
         raise Refused(
@@ -100,9 +119,11 @@ def save_target(
     known = {node.name: node.to_engine() for node in instance.nodes.all()} if instance else {}
     if instance and dump(described.connection) != instance.connection:
         known = {}  # every node is reached in another way now
-    with examine(described, known=known, force=force):
-        if not force and (instance is None or not known or described.entry != instance.entry):
-            examine_entry(described)
+    nodes = NodeChange(described, known, instance is None or not known or described.entry != instance.entry)
+    if postponed is not None:
+        postponed.append(nodes)
+        nodes = NodeChange()
+    with nodes.examined(force=force):
         try:
             with versions.saving(instance, version):
                 former_name = _stored_name(instance)
@@ -112,10 +133,9 @@ def save_target(
                         _announce(Change(target.pk, former_name, target.name, str(by)))
                 for save_journeys in WITH_JOURNEYS if data.get("journeys") is not None else ():
                     save_journeys(target, described.journeys, by, True)
-                start(described, known)
+                start(nodes.described, nodes.known)
         except IntegrityError:  # another request took the name in the meantime
             raise BadInput([Problem("name", name_taken(described.name))]) from None
-    release(known.values(), keeping=described.nodes)
     return target
 
 
@@ -253,13 +273,13 @@ def _find_registered(document: Json) -> Target | None:
     return found[0] if found else None
 
 
-def delete_target(target: Target, by: By = "") -> None:
+def delete_target(target: Target, by: By = "", postponed: list[NodeChange] | None = None) -> None:
     """Deletes the service with its archived experiments. Raises Refused while it has other experiments, or runs."""
     refuse_deletion(target)
-    remove_target(target, by)
+    remove_target(target, by, postponed)
 
 
-def remove_target(target: Target, by: By = "") -> None:
+def remove_target(target: Target, by: By = "", postponed: list[NodeChange] | None = None) -> None:
     """Deletes the service even if experiments on other services have faults on it. Those become invalid."""
     nodes = [node.to_engine() for node in target.nodes.all()]
     change = Change(target.pk, target.name, "", str(by))
@@ -271,7 +291,10 @@ def remove_target(target: Target, by: By = "") -> None:
             _announce(change)
     except models.ProtectedError:  # a run or an experiment was added in the meantime
         raise Refused(f"{target.name} is in use, so it can't be deleted.", "Try again.") from None
-    release(nodes)
+    if postponed is None:
+        release(nodes)
+    else:
+        postponed.append(NodeChange(known={node.name: node for node in nodes}))
 
 
 def refuse_deletion(target: Target) -> None:

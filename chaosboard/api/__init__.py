@@ -16,6 +16,7 @@ from chaosboard.api import (
     _overview,
     active_faults,
     alerts,
+    application_files,
     applications,
     approvals,
     assessments,
@@ -62,6 +63,7 @@ api.add_router("/services", journeys.router, tags=["journeys"])
 api.add_router("/services", _node_metrics.router, tags=["services"])
 api.add_router("/services", _maintenance.router, tags=["services"])
 api.add_router("/services", _heartbeats.router, tags=["heartbeats"])
+api.add_router("/applications", application_files.router, tags=["applications"])
 api.add_router("/discovery", discovery.router, tags=["services"])
 api.add_router("/incidents", _incidents.router, tags=["incidents"])
 api.add_router("/experiments", experiments.router, tags=["experiments"])

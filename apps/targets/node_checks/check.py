@@ -48,8 +48,8 @@ def examine_entry(target: Target) -> None:
     raise BadInput([Problem("entry", why)])
 
 
-def start(target: Target, known: Mapping[str, Node]) -> None:
-    """Starts the programs of new and changed nodes that do not run yet. Raises BadInput."""
+def start(target: Target, known: Mapping[str, Node]) -> list[Node]:
+    """Starts the programs of new and changed nodes that do not run yet, and returns those nodes. Raises BadInput."""
     started: list[Node] = []
     for i, node in _fresh(target, known).items():
         try:
@@ -58,6 +58,7 @@ def start(target: Target, known: Mapping[str, Node]) -> None:
         except EngineError as error:
             release(started)
             raise BadInput([Problem(f"nodes.{i}.driver", str(error))]) from None
+    return started
 
 
 def _fresh(target: Target, known: Mapping[str, Node]) -> dict[int, Node]:

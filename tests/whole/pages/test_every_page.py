@@ -39,6 +39,7 @@ NO_PAGES = {
     "assessments:assign", "monitors:replace_heartbeat", "monitors:delete_heartbeat", "monitors:delete_maintenance",
     "experiments:add_to_list",
     "applications:propose", "applications:choose", "applications:run", "applications:remove",
+    "applications:download",
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "experiments:ways", "assessments:progress",
