@@ -231,12 +231,14 @@ def save_experiment(
     version: int | None = None,
     application: Target | None = None,
     environment: str = "",
+    is_test: bool = True,
 ) -> Experiment:
     """Stores a new version if anything changed. Raises BadInput or StaleSave, and then stores nothing.
 
     `source` is the YAML that the document was made from; by default, that of the newest version.
     `version` is the number of the version that the user has edited.
     `application` is the entry service whose list a new experiment joins, in place of the one that fits best.
+    Without `is_test`, it joins no list.
     With `environment`, its service must be there. Otherwise a bare name is first looked up beside `instance`.
     """
     source = source or (export_experiment(instance) if instance else "")
@@ -259,7 +261,7 @@ def save_experiment(
                     raise newer_versions.StaleSave(newer)
             experiment = instance or Experiment(created_by=str(by))
             has_changed = _store(definition, target, text, by, experiment)
-            for follow in ON_SAVE:
+            for follow in ON_SAVE if is_test or experiment.tests.exists() else ():
                 follow(experiment, by, has_changed, application)
             return experiment
     except IntegrityError:

@@ -64,7 +64,10 @@ def begin(experiment: Experiment, *, by: By, runs: object = 20, seed: str = "") 
     name = free_name(f"Weakest point of {experiment.name}"[:190], experiment.target)
     with transaction.atomic():
         own = save_experiment(
-            {**version.document, "name": name, "seed": seed}, by=by, environment=environment.name
+            {**version.document, "name": name, "seed": seed},
+            by=by,
+            environment=environment.name,
+            is_test=False,
         )
         search = Search.objects.create(experiment=own, seed=seed, max_runs=int(str(runs)), created_by=str(by))
         _advance(search)
@@ -156,7 +159,7 @@ def _possible(search: Search, definition: Definition, target: Target, schedule: 
 def _save(search: Search, schedule: Schedule) -> None:
     """Makes the schedule the newest version of the search's experiment. Whoever began it may use all of its faults."""
     document = replace(_all_faults(search), faults=schedule).to_document()
-    save_experiment(document, by=search.created_by, instance=search.experiment)
+    save_experiment(document, by=search.created_by, instance=search.experiment, is_test=False)
 
 
 def _conclude(search: Search, tries: list[Try]) -> None:

@@ -104,7 +104,9 @@ def catch_up(services: Collection[int] | None = None) -> bool:
     """
     deadline, scope = time.monotonic() + MAX_DELAY, Q() if services is None else Q(target__in=services)
     with everything():
-        experiments = Experiment.objects.filter(scope, archived=False, tests=None).select_related("target")
+        experiments = Experiment.objects.filter(
+            scope, archived=False, tests=None, search=None
+        ).select_related("target")
         unread = Assessment.objects.filter(scope, is_in_list=False).exclude(state__in=Assessment.ACTIVE)
         is_partial = Case(When(options__only=[], options__quick=False, finding=None, then=0), default=1)
         in_order = unread.order_by(is_partial, "-pk")  # the first of each application fills its list

@@ -16,6 +16,7 @@ from apps.journeys import services as journeys
 from apps.notifications.models import Notice
 from apps.runs.models import Figures, Run
 from apps.runs.services import request_run
+from apps.searches import services as searches
 from apps.targets.models import Environment, Node, Target
 from apps.targets.services import save_target
 from engine.assessment import Options
@@ -171,6 +172,14 @@ def test_an_experiment_follows_its_service_and_stays_off_once_removed(test_list,
     assert (entry.name, entry.by, entry.changes) == ("other", "ada", {"removed": [None, ["sale"]]})
     with pytest.raises(Refused, match="not part of this application"):
         editing.add_experiment(test_list, sale(), "ada")
+
+
+def test_the_experiment_of_a_search_joins_no_list(test_list, shop):
+    faults = [{"at": f"{i}s", "for": "1s", "pause": {"nodes": ["one"]}} for i in (0, 2)]
+    both = save_experiment(factories.document("db", name="sale", faults=faults), by="ada", instance=sale())
+    search = searches.begin(both, by="ada")
+    joining.catch_up()
+    assert not search.experiment.tests.exists()
 
 
 def test_an_archived_experiment_leaves_the_list(test_list, shop):
