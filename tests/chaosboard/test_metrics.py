@@ -36,7 +36,7 @@ def test_services_runs_and_faults_are_told(admin_client: Client) -> None:
     assert [samples["service_nodes", "default", "orders", s] for s in ("up", "degraded", "down")] == [1, 1, 1]
     assert samples["faults", "stuck"] == 1
     assert samples["finished_runs", "held"] == 1
-    assert samples["experiment_recovery_seconds", "one node pauses", "orders"] == 1.5
+    assert samples["experiment_recovery_seconds", "default", "one node pauses", "orders"] == 1.5
     assert samples["halted",] == 0
 
 
