@@ -113,6 +113,7 @@ def test_a_crash_is_inconclusive(
         raise error
 
     monkeypatch.setattr(run_command, "text_of", crashes)
+    monkeypatch.setattr("engine.run.commands.input_file.text_of", crashes)
     assert main([command, "e.yaml"]) == 2
 
 
