@@ -79,12 +79,10 @@ def read_answer(response: httpx.Response) -> Any:
         answer = None
     if response.is_success and answer is not None:
         return answer
-    is_of_api = isinstance(answer, dict) and "error" in answer
+    of_api: Json = answer if isinstance(answer, dict) and "error" in answer else {}
     if response.is_server_error or status == HTTPStatus.TOO_MANY_REQUESTS:
-        raise Unreachable(
-            str(answer["error"]) if is_of_api else f"The dashboard answered with status {status}."
-        )
-    raise Rejected(status, answer) if is_of_api else _error_of_other_server(response)
+        raise Unreachable(str(of_api.get("error", f"The dashboard answered with status {status}.")))
+    raise Rejected(status, of_api) if of_api else _error_of_other_server(response)
 
 
 def _error_of_other_server(response: httpx.Response) -> EngineError:

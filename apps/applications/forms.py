@@ -1,10 +1,10 @@
 """The settings of an application."""
 
-from typing import Any
-
 from django import forms
+from django.http import QueryDict
 
 from engine.assessment.plan_parts import DEFECTS, FINDINGS
+from engine.formats.json_object import Json
 
 
 class SettingsForm(forms.Form):
@@ -43,7 +43,7 @@ class SettingsForm(forms.Form):
         help_text="For a store: an existing topic, stream, queue or index whose settings the test data gets.",
     )
 
-    def __init__(self, *args: Any, is_store: bool, **kwargs: Any) -> None:
-        super().__init__(*args, label_suffix="", **kwargs)
+    def __init__(self, data: QueryDict | None, *, initial: Json, is_store: bool) -> None:
+        super().__init__(data, initial=initial, label_suffix="")
         for name in () if is_store else ("locks", "like"):
             del self.fields[name]

@@ -47,7 +47,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
 
 def render_tests(request: HttpRequest, application: Application, **more: object) -> HttpResponse:
     content = Content(application, request.GET.get("version", "").replace("\0", ""))
-    return render_tab(request, application, "tests", content=content, **more)
+    return render_tab(request, application, "tests", status=200, content=content, **more)
 
 
 def render_tab(

@@ -119,7 +119,7 @@ class Services:
             self._changes.keep(f"{join([f'`{key}`' for key in unnamed])} of {given['name']}")
         if "team" in before and data.get("team") == before["team"]:
             del data["team"]  # naming a team needs a role in it
-        return data | {"environment": self._file.environment}
+        return {**data, "environment": self._file.environment}
 
     def _keep_arrows(self, data: Json, before: Json) -> None:
         """Adds the stored dependencies that the file lacks, unless they are pruned. Raises BadInput."""

@@ -44,7 +44,7 @@ def service_document(row: Target) -> Json:
         "depends_on": [other.name for other in needed],
         "optional": [other.name for other in needed if other.pk in row.optional],
     }
-    document = {"name": row.name, "kind": row.kind, **({"team": row.team.name} if row.team else {})}
+    document: Json = {"name": row.name, "kind": row.kind, **({"team": row.team.name} if row.team else {})}
     document |= {key: names for key, names in arrows.items() if names}
     document |= _changed_fields(row, _OF_BOARD)
     document |= objectives.write({key: getattr(row, key) for key in objectives.KINDS})

@@ -141,7 +141,7 @@ def _needed(described: EngineTarget, instance: Target | None) -> tuple[dict[str,
     """Returns the services in `depends_on`, and a problem for each other name. A stored dependency keeps its name."""
     stored = {row.name: row for row in Target.objects.filter(needed_by=instance)} if instance else {}
     meant = services_in(described.environment, described.depends_on) | stored
-    needed, problems = {}, []
+    needed, problems = {}, list[Problem]()
     for name in described.depends_on:
         where = "optional" if name in described.optional else "depends_on"
         try:

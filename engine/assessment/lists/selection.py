@@ -11,6 +11,7 @@ from engine.assessment.paths import service as planned_service
 from engine.assessment.plan_parts import EXPERIMENT, FullPlan, NotTested, Place, Plan, Step
 from engine.assessment.questions import Trait
 from engine.experiment import Experiment
+from engine.formats.json_object import Json
 
 NOT_PLANNED = "This test no longer applies to the application."
 TAKE_OFF = "Take it off the list."
@@ -58,7 +59,7 @@ def title_of(pattern: str, caller: str, dependency: str) -> str:
 
 def experiment_step(experiment: Experiment, version: int = 0) -> Step:
     """Returns the step that stands for a saved experiment. It names the faults, but has none of their parameters."""
-    faults = [
+    faults: list[Json] = [
         {fault.kind: {}} | ({"service": fault.service} if fault.service else {})
         for fault in experiment.faults
     ]

@@ -14,6 +14,7 @@ def count(result: Result) -> Writes:
     """Returns the figures of the workload or the data check that has lost the most writes for certain."""
     effects = (effect for journey in result.journeys for effect in journey.effects)
     counts = [Writes(effect.certainly_lost, effect.acknowledged) for effect in effects]
-    counts += [Writes(result.operations.lost, result.operations.acknowledged)] if result.operations else []
+    if operations := result.operations:
+        counts.append(Writes(operations.lost, operations.acknowledged or 0))
     known = (writes for writes in counts if writes.acknowledged and writes.lost is not None)
     return max(known, default=Writes(None, 0))
