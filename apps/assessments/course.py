@@ -143,7 +143,7 @@ class _Keeper(loop.Keeper):
         if state not in Assessment.UNDER_WAY:
             end(self._assessment, state, reason)
             return
-        begins_to_wait = state == loop.WAITING and self._assessment.state != State.WAITING
+        begins_to_wait = state == "waiting" and self._assessment.state != State.WAITING
         _save_state(self._assessment, state, reason)
         if begins_to_wait:
             _store_findings_and_score(self._assessment)
