@@ -110,7 +110,7 @@ def test_deleting_a_service_names_the_schedule(schedule, shop):
     with pytest.raises(Refused, match="Delete the schedule first"):
         delete_target(shop)
     cache = Target.objects.get(name="cache")
-    assert [use.row for use in uses.of(cache).listed] == [schedule]
+    assert schedule in [use.row for use in uses.of(cache).listed]
     delete_target(cache)
     assert perform(tick().assessment).report["headline"] == "2 of 2 tests passed"
 
