@@ -24,6 +24,7 @@ from engine.run.interventions import none as no_interventions
 from engine.run.preparation import own_resets, preflight, refusals, rehearsal, request_reach
 from engine.run.preparation.baseline import Baseline
 from engine.run.preparation.parts import RunEnded, RunParts
+from engine.run.preparation.parts import is_in_use as is_in_use
 from engine.run.preparation.parts import lock_file as lock_file
 from engine.run.watchers import host_watch, recovery_watch
 from engine.run.watchers.aborts import why_abort

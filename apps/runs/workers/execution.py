@@ -106,11 +106,11 @@ def end_expired_runs() -> None:
 def why_waiting(run: Run) -> str:
     """Returns why a queued run can't begin on this host, such as a locked service or a full disk, or else ""."""
     name, environment = run.target_document["name"], run.target.environment.name
-    if files.is_locked(runner.lock_file(state_directory(), name, environment)):
+    if runner.is_in_use(state_directory(), name, environment):
         return f"Another process is still running an experiment on {name}. Look for a hung worker, or a run in a terminal."
     with everything():  # includes the services that the user can't see
         others = run.version.fault_names
-    if any(files.is_locked(runner.lock_file(state_directory(), other, environment)) for other in others):
+    if any(runner.is_in_use(state_directory(), other, environment) for other in others):
         return "Another experiment is active on a service that this experiment targets."
     if turns.must_wait(run):
         return "Another run is active on the same application."

@@ -61,6 +61,21 @@ def lock_file(state: Path, target: str, environment: str = "default") -> Path:
     return state / "locks" / f"{file_name(target, environment)}.lock"
 
 
+def is_in_use(state: Path, target: str, environment: str) -> bool:
+    """Returns whether another run has a lock that a run on this service needs."""
+    locks = _locks_of(state, target, environment)
+    return any(files.is_locked(path, shared=not is_shared) for path, is_shared in locks)
+
+
+def _locks_of(state: Path, target: str, environment: str) -> list[tuple[Path, bool]]:
+    """Returns each lock that a run needs, and whether it shares that lock.
+
+    A file that names no environment may mean the service of any, so its runs take turns with all of this name.
+    """
+    own, of_any = lock_file(state, target, environment), lock_file(state, target)
+    return [(own, False)] if own == of_any else [(own, False), (of_any, True)]
+
+
 class RunParts:
     """Holds what the phases of a run share. `runner.run` describes the arguments.
 
@@ -178,13 +193,13 @@ class RunParts:
 
         The locks are taken in the order of the names, so that one of two competing runs gets all its services.
         """
-        for name, environment in sorted(
-            (one.name, one.environment) for one in (self.target, *self.other_victims)
-        ):
-            lock = files.lock(lock_file(self.state, name, environment), self.run_id)
-            if isinstance(lock, str):
-                raise Refused(f"{name} is in use by run {lock}.", "Wait until that run ends.")
-            self.locks.append(lock)
+        services = sorted((one.name, one.environment) for one in (self.target, *self.other_victims))
+        for name, environment in services:
+            for path, is_shared in _locks_of(self.state, name, environment):
+                lock = files.lock(path, self.run_id, shared=is_shared)
+                if isinstance(lock, str):
+                    raise Refused(f"{name} is in use by run {lock}.", "Wait until that run ends.")
+                self.locks.append(lock)
 
     def unlock_services(self) -> None:
         """Releases the locks of this run's services, so that another run may use them."""

@@ -173,6 +173,8 @@ def test_a_run_and_its_lock_stay_in_their_environment(both, state, environment) 
 
     with files.lock(runner.lock_file(state, "db", environment), "7"):
         assert execution.why_waiting(run)
+    with files.lock(runner.lock_file(state, "db"), "a file without an environment"):
+        assert execution.why_waiting(run)
     with files.lock(runner.lock_file(state, "db", other), "8"):
         assert not execution.why_waiting(run)
         with pytest.raises(Refused, match="enough"):
