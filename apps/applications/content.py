@@ -135,6 +135,9 @@ class Content:
             result.test_id: runs[result.run_id].headline if result.run_id in runs else result.text
             for result in failed
         }
+        for each in self.listed:  # a question can pass although it has shown a risk
+            if each.state == states.PASSED and each.result and each.result.text:
+                headlines[each.test.pk] = f"Risk: {each.result.text}"
         rows = (Row(each, headlines.get(each.test.pk, "")) for each in self.listed)
         groups = [(name, list(own)) for name, own in groupby(rows, lambda row: group_of(row.test))]
         return sorted(groups, key=lambda group: all(row.state.state != states.FAILED for row in group[1]))

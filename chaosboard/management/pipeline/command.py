@@ -78,7 +78,7 @@ def _empty_files(arguments: Namespace) -> None:
         if path := getattr(arguments, name):
             try:
                 is_new = not os.path.lexists(path)
-                path.write_text("")
+                path.write_bytes(b"")
                 if is_new:
                     path.unlink()
             except OSError as error:

@@ -77,7 +77,7 @@ def test_a_document_hides_the_services_of_other_teams(
     lost: Experiment, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stored = lost.current.document
-    monkeypatch.setattr(hidden, "known", lambda: SimpleNamespace(hidden={"db": 7, "mail": 8}))
+    monkeypatch.setattr(hidden, "known", lambda: SimpleNamespace(hidden={7: "db", 8: "mail"}))
     shown = veiled_documents.document(ExperimentVersion(), stored)
     assert shown["faults"][0]["lose-response"]["to"] == hidden.neutral(7)
     assert shown["journeys"][0]["steps"][1]["service"] == hidden.neutral(8)

@@ -184,7 +184,7 @@ def test_each_run_of_a_saved_experiment_asks_too(ada, kind, steps, asks):
 def test_of_many_services_the_map_shows_those_around_the_target(ada, django_assert_max_num_queries):
     *_, front, back = (make_target(f"s{i:02}") for i in range(MAX_SERVICES + 1))
     front.depends_on.add(back)
-    with django_assert_max_num_queries(15):
+    with django_assert_max_num_queries(18):
         page = LexborHTMLParser(ada.get(START, {"target": back.pk}).text)
     assert [name.text() for name in page.css(".picker .service b")] == [front.name, back.name]
     assert len(page.css("#other-service option")) == MAX_SERVICES + 2

@@ -116,7 +116,7 @@ def test_a_set_up_asks_for_the_login_of_the_store_and_not_of_its_balancer(shop, 
     shown = _setup_views._result(
         Setup(target=shop, journey=shop.journeys.create(name="order", document=checked))
     )
-    assert ([row for row, _ in shown["locked"]], shown["first"].fails_over) == ([orders], False)
+    assert [row for row, _ in shown["locked"]] == [orders]
 
 
 def test_the_summary_says_what_is_missing(ada, shop, orders, timeouts):

@@ -59,9 +59,7 @@ def test_runs_and_uploads_share_their_pages_in_a_constant_number_of_queries(
     for i in range(25):
         checked(f"cache {i}", LOST)
         upload()
-    with django_assert_max_num_queries(
-        12
-    ):  # five are the list's, and those of the header are cached at times
+    with django_assert_max_num_queries(13):  # six are the list's, and those of the header are cached at times
         assert len(admin_client.get("/consistency/").context["rows"]) == 50
     history, check = admin_client.get("/consistency/?page=2").context["rows"]
     assert (history, check.run) == (second, oldest)

@@ -93,7 +93,7 @@ def test_the_page_begins_with_health_and_keeps_it_up_to_date(admin_client):
     page = said(admin_client.get(reverse("targets:detail", args=[target.pk])))
     order = ["3 of 3 nodes up", "Opens an incident after 3 failed checks.", "orders-n1"]
     order += ["Depends on", ">cache<", "Called by", ">web<", 'id="tests"', 'id="templates"']
-    assert sorted(order, key=page.index) == order
+    assert sorted(order, key=page[page.index('id="health"') :].index) == order
     assert f'primary" href="{reverse("experiments:start")}?target={target.pk}">Add test' in page
     target.nodes.filter(name="orders-n2").update(up=False)
     cache.nodes.update(up=False)

@@ -15,6 +15,7 @@ from apps.status.models import StatusPage
 from apps.targets.models import Target
 
 ELSEWHERE = {"nowhere", "shared:report"}  # no page, and the report once more
+EXPORT = "/api/v1/applications/export"
 OVERVIEWS = ("home", "weekly:preview", "/api/v1/overview")
 MAX_OVERVIEW_QUERIES = 53  # it sums up all other pages
 
@@ -96,7 +97,8 @@ def of_first_rows() -> dict[str, str]:
         journey.pk,
     )
     known["assessments:detail"] = of.assessments.all()[0].get_absolute_url()
-    return {name: path for name, path in known.items() if name not in ELSEWHERE} | _api_lists()
+    pages = {name: path for name, path in known.items() if name not in ELSEWHERE}
+    return pages | _api_lists() | {EXPORT: f"{EXPORT}?application={of.pk}"}
 
 
 def _api_lists() -> dict[str, str]:
