@@ -35,7 +35,7 @@ def is_asked_for() -> bool:
 
 def client_options() -> dict[str, Any]:
     """Returns the arguments of an httpx client. Raises Refused if one of the variables is missing or invalid."""
-    url, token = (os.environ.get(name, "").strip() for name in ("CHAOSBOARD_URL", "CHAOSBOARD_TOKEN"))
+    url, token = os.environ.get("CHAOSBOARD_URL", "").strip(), os.environ.get("CHAOSBOARD_TOKEN", "").strip()
     try:
         address = httpx.URL(url)
     except httpx.InvalidURL:

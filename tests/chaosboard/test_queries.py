@@ -7,7 +7,7 @@ from django.test.utils import CaptureQueriesContext
 
 from apps.dashboard import board_state, latest
 from apps.status import contents
-from tests.support.dashboard.pages import MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
+from tests.support.dashboard.pages import EXPORT, MAX_OVERVIEW_QUERIES, OVERVIEWS, of_first_rows
 from tests.support.rows import large_board
 from tests.support.servers.addresses import state
 
@@ -19,8 +19,9 @@ MAX_QUERIES = 15
 MORE = {"targets:detail": 10}
 # Whether a node may run on another host, the services to mark as stateless, and the name of the application
 MORE["assessments:plan"] = 7
-MORE |= {"experiments:detail": 11, "experiments:edit": 4}  # the present names of the services, and its lists
-MORE["assessments:detail"] = 1  # its links
+MORE |= {"experiments:detail": 12, "experiments:edit": 9}  # the present names of the services, and its lists
+MORE |= {"assessments:detail": 2, "experiments:templates": 1}  # its links, and the names in the environment
+MORE[EXPORT] = 10  # each kind of row in the file
 MORE |= {"targets:delete": 10, "targets:edit": 13}  # each kind of row that can depend on a service
 WITH_APPLICATION = (
     "targets:detail",
