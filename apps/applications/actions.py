@@ -54,7 +54,7 @@ def choose(request: HttpRequest, pk: int) -> HttpResponse:
 def remove(request: HttpRequest, pk: int, test: int) -> HttpResponse:
     row = get_object_or_404(ListedTest.objects.existing(), pk=test, test_list__entry=pk)
     editing.remove(row.test_list, [row], request.user)
-    messages.success(request, f"“{row.title}” taken off the list. Its results are kept.")
+    messages.success(request, f"“{row.title}” taken off the list.")
     return redirect(row.test_list)
 
 

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from django.utils import timezone
 
 from apps.applications.lookup import Application
+from apps.assessments import queries
 from apps.assessments.lists import basis, proposals, running, states
 from apps.assessments.lists.models import ListedResult, ListedTest, shown_name
 from apps.assessments.lists.states import StateOfTest, Tally, Version
@@ -24,6 +25,7 @@ from engine.records.verdict import Verdict
 
 BARS: dict[str, str] = {Verdict.HELD: "up", Verdict.VIOLATED: "down", Verdict.UNKNOWN: "part"}
 WHOLE = "The whole application"  # the group of the tests that fail calls to all services
+MAX_TIMED = 5  # runs of the list that are searched for its duration
 MAX_NAMED = 3  # services in the reason for new proposals
 
 
@@ -62,8 +64,9 @@ class Row:
 
     @property
     def bars_text(self) -> str:
-        passed = sum(result.verdict == Verdict.HELD for result in self.state.recent)
-        return f"{passed} of the last {count(len(self.state.recent), 'run')} passed"
+        recent = self.state.recent
+        passed = sum(result.verdict == Verdict.HELD for result in recent)
+        return f"{passed} of the last {count(len(recent), 'run')} passed" if recent else "No runs"
 
 
 class Offer(NamedTuple):
@@ -125,6 +128,12 @@ class Content:
         return states.tally(self.listed)
 
     @cached_property
+    def _risks(self) -> dict[int, str]:
+        """A question can pass although it has shown a risk. These are the texts, by the key of the test."""
+        passed = (each.result for each in self.listed if each.state == states.PASSED and each.result)
+        return {result.test_id: result.text for result in passed if result.text}
+
+    @cached_property
     def groups(self) -> list[tuple[str, list[Row]]]:
         """The rows by the service that fails. Groups with a failed test come first."""
         failed = [each.result for each in self.listed if each.state == states.FAILED and each.result]
@@ -135,9 +144,7 @@ class Content:
             result.test_id: runs[result.run_id].headline if result.run_id in runs else result.text
             for result in failed
         }
-        for each in self.listed:  # a question can pass although it has shown a risk
-            if each.state == states.PASSED and each.result and each.result.text:
-                headlines[each.test.pk] = f"Risk: {each.result.text}"
+        headlines |= {key: f"Risk: {text}" for key, text in self._risks.items()}
         rows = (Row(each, headlines.get(each.test.pk, "")) for each in self.listed)
         groups = [(name, list(own)) for name, own in groupby(rows, lambda row: group_of(row.test))]
         return sorted(groups, key=lambda group: all(row.state.state != states.FAILED for row in group[1]))
@@ -186,13 +193,16 @@ class Content:
         name, tally = self.application.name, self.tally
         if not tally.total:
             return f"{name} has no tests yet"
+        if self.latest and self.latest.state == Assessment.State.RUNNING:
+            return f"{name} is being tested"
         if tally.failed:
             return f"{name} fails {tally.failed:,} of {count(tally.total, 'test')}"
         if tally.never_run == tally.total:
             return f"{name} has not been tested yet"
+        passed = f"{tally.passed:,} of {count(tally.total, 'test')}"
         if tally.passed == tally.total:
-            return f"{name} passes {'its test' if tally.total == 1 else f'all {tally.total:,} tests'}"
-        return f"{name} passes {tally.passed:,} of {count(tally.total, 'test')}"
+            passed = "its test" if tally.total == 1 else f"all {tally.total:,} tests"
+        return f"{name} passes {passed}" + (f", {len(self._risks):,} with a risk" if self._risks else "")
 
     @property
     def tiles(self) -> list[Tile]:
@@ -207,7 +217,14 @@ class Content:
 
     @property
     def duration(self) -> str:
-        """How long *Run all* usually takes."""
+        """How long *Run all* took the last time, if the list is as long. Otherwise, how long its plan says."""
+        done = Assessment.objects.filter(
+            target=self.application.entry, is_list=True, state=Assessment.State.DONE
+        )
+        latest = done.filter(resumed_by="").values_list("since", "finished_at", "report__tests")[:MAX_TIMED]
+        for began, ended, results in latest:
+            if len(results) == len(self.listed):
+                return estimates.about((ended - began).total_seconds())
         return estimates.about(running.estimate_duration([each.test for each in self.listed]))
 
     @cached_property
@@ -228,6 +245,10 @@ class Content:
         rows = Assessment.objects.filter(target=self.application.entry, finding=None).defer("plan", "report")
         newest: Assessment | None = rows.first()
         return newest if newest and newest.state != Assessment.State.DONE else None
+
+    @property
+    def current_run(self) -> Run | None:
+        return queries.current_run(self.latest) if self.latest else None
 
 
 def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:

@@ -105,7 +105,7 @@ def store_run(run_id: int) -> None:
 def store_earlier_runs(test: ListedTest) -> None:
     """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
     figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
-    columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes")
+    columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes", "certainty")
     if not (rows := list(figures.values(*columns, "run__version", "run__target_version"))):
         return
     present = basis.Present([test.test_list.entry_id])
@@ -116,7 +116,7 @@ def store_earlier_runs(test: ListedTest) -> None:
             run_id=row["run"],
             at=row["at"],
             verdict=row["verdict"],
-            recovery_time=row["recover"] if row["broken"] or row["availability"] is None else 0.0,
+            recovery_time=_recovery_time(row),
             has_recovered=not (row["broken"] and row["recover"] is None),
             lost=row["lost_writes"],
             version=row["run__target_version"],
@@ -124,6 +124,13 @@ def store_earlier_runs(test: ListedTest) -> None:
         )
         for row in rows
     )
+
+
+def _recovery_time(figures: Json) -> float | None:
+    if figures["availability"] is None or (figures["certainty"] or {}).get("may_miss_downtime"):
+        return None
+    seconds: float | None = figures["recover"] if figures["broken"] else 0.0
+    return seconds
 
 
 def _columns(result: ResultOfTest) -> Json:

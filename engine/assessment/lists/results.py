@@ -35,8 +35,9 @@ def of_plan(
 def of_run(name: str, run: str, result: Result) -> ResultOfTest:
     """Returns what one run says about its experiment, which has this name."""
     recovery, (lost, written) = result.user_recovery, writes.count(result)
-    is_measured = recovery.availability is not None and result.verdict is not Verdict.UNKNOWN
-    seconds = recovery.time_to_recover_from_injected
+    seconds, is_certain = recovery.time_to_recover_from_injected, not (recovery.in_doubt or recovery.at_least)
+    if not recovery.broken and recovery.availability is not None and result.verdict is not Verdict.UNKNOWN:
+        seconds = seconds or 0.0
     return ResultOfTest(
         result.target,
         result.target,
@@ -46,8 +47,8 @@ def of_run(name: str, run: str, result: Result) -> ResultOfTest:
         result.headline,
         run,
         is_answered=result.verdict is not Verdict.UNKNOWN,
-        recovery_time=seconds if seconds or recovery.broken or not is_measured else 0.0,
-        has_recovered=not (recovery.broken and seconds is None),
+        recovery_time=seconds if is_certain else None,
+        has_recovered=recovery.in_doubt or not (recovery.broken and seconds is None),
         lost=lost,
         written=written,
     )

@@ -14,6 +14,7 @@ from engine.experiment import Experiment
 from engine.formats.json_object import Json
 
 NOT_PLANNED = "This test no longer applies to the application."
+USUAL_RECOVERY = 10.0  # seconds of a saved experiment's run after its faults, with its start and its analysis
 TAKE_OFF = "Take it off the list."
 
 
@@ -69,7 +70,7 @@ def experiment_step(experiment: Experiment, version: int = 0) -> Step:
         experiment.target,
         {f"f{i}": EXPERIMENT for i in range(len(faults) or 1)},
         {"name": experiment.name, "target": experiment.target, "faults": faults},
-        duration=round(experiment.duration - experiment.recovery.timeout + estimates.PREFLIGHT, 1),
+        duration=round(experiment.duration - max(0.0, experiment.recovery.timeout - USUAL_RECOVERY), 1),
         title=experiment.name,
         longest=experiment.duration,
         version=version,

@@ -1,13 +1,14 @@
 """The page of an application, and its buttons."""
 
 import re
+from datetime import timedelta
 
 from django.db import connection
 from django.test.utils import CaptureQueriesContext
 
 from apps.accounts.models import Team
 from apps.assessments.lists import running
-from apps.assessments.lists.models import ListedTest, ListOfTests
+from apps.assessments.lists.models import ListedResult, ListedTest, ListOfTests
 from apps.assessments.models import Assessment
 from apps.experiments.services import save_experiment
 from apps.targets.models import Target
@@ -64,6 +65,16 @@ def test_run_all_runs_what_the_page_has_shown(test_list, shop, admin_client):
     for tab in ("map", "findings", "history", "edit"):
         assert admin_client.get(f"{url}{tab}/").status_code == 200
     assert "1 of 4" in admin_client.get("/applications/").text
+
+
+def test_a_pass_with_a_risk_says_so_and_the_estimate_follows_the_last_run(test_list, shop, admin_client):
+    assessment = perform(running.start(test_list, by="ada"))
+    Assessment.objects.update(since=assessment.finished_at - timedelta(minutes=7))
+    ListedResult.objects.filter(test__dependency__name="db").update(text="db has one node.")
+    page = admin_client.get(f"/applications/{shop.pk}/").text
+    assert "shop passes all 3 tests, 1 with a risk" in page
+    assert "Risk: db has one node." in page
+    assert "Run all · about 7 min" in page
 
 
 def test_each_role_gets_only_its_buttons(test_list, shop):

@@ -6,9 +6,10 @@ from xml.etree import ElementTree as xml
 import pytest
 
 from engine.assessment import Try, wording
-from engine.assessment.lists import selection
+from engine.assessment.lists import results, selection
 from engine.assessment.plan_parts import CHECK, DEFECTS, Place
 from engine.assessment.progress import course
+from engine.assessment.questions import REGISTRY
 from engine.assessment.reports import baseline, formats
 from engine.assessment.reports.reporting import concluded, report
 from engine.experiment import Experiment
@@ -36,15 +37,15 @@ def listed(*places, experiments=("sale", "night")):
     return selection.narrowed(shop_plan(), places, [saved(name) for name in experiments])
 
 
-def drive(plan, results=None, changes=None):
-    """`results` has the results of each key in turn. Other experiments pass."""
-    keys, tries, results = [], [], results or {}
+def drive(plan, given=None, changes=None):
+    """`given` has the results of each key in turn. Other experiments pass."""
+    keys, tries, given = [], [], given or {}
     while (action := course.next_action(plan, tries)).step:
         key, run = action.step.key, str(len(tries) + 1)
         keys.append(f"wait {key}" if action.kind == course.WAIT else key)
         assert len(keys) < 20, keys
-        if results.get(key):
-            tries.append(Try(key, run, results[key].pop(0)))
+        if given.get(key):
+            tries.append(Try(key, run, given[key].pop(0)))
         else:
             tries.append(
                 Try(key, run, PASSED) if action.step.is_experiment else tried(plan, key, changes or {}, run)
@@ -63,6 +64,20 @@ def test_a_list_runs_only_its_questions_and_then_its_experiments():
         ["db is down for api", "cache is down for api", "sale", "night"], "held"
     )
     assert (found.verdict, found.headline) == (Verdict.HELD, "4 of 4 tests passed")
+
+
+def test_each_question_has_a_title_in_words():
+    patterns = [selection.title_pattern(Place("db", "db", name)) for name in REGISTRY.names()]
+    assert [pattern for pattern in patterns if not pattern or pattern.startswith("{dependency}:")] == []
+
+
+def test_a_recovery_time_that_is_in_doubt_is_not_given():
+    measured = {"time_to_recover_from_injected": 11.0, "broken": True, "availability": 0.5}
+    certain, doubted = (
+        results.of_run("sale", "1", Result.from_dict({"verdict": "held", "recovery": measured | more}))
+        for more in ({}, {"in_doubt": True})
+    )
+    assert (certain.recovery_time, doubted.recovery_time, doubted.has_recovered) == (11.0, None, True)
 
 
 def test_a_failed_experiment_fails_the_list_and_is_not_repeated():

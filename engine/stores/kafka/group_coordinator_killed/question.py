@@ -17,6 +17,7 @@ class GroupCoordinatorKilled(Question):
     """
 
     circumstance = "when a group's coordinator in {dependency} was killed"
+    failure = "A consumer group's coordinator in {dependency} crashes"
     order = 84
     of_nodes = True
     own_step = "Group coordinator of {dependency}"
