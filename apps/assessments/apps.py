@@ -11,7 +11,7 @@ class AssessmentsConfig(AppConfig):
         from apps.assessments.lists import joining, results
         from apps.deletions import ON_UNDO
         from apps.experiments.as_tests import ADD_TO_LIST
-        from apps.experiments.services import ON_SAVE
+        from apps.experiments.services import AROUND_DELETION, ON_SAVE
         from apps.reports.trials import CORRECTIONS
         from apps.runs.controls.approvals import ON_ASSESSMENT
         from apps.runs.retention import NEEDED
@@ -24,6 +24,7 @@ class AssessmentsConfig(AppConfig):
         ON_VERDICT.append(finding_list.store)
         ON_VERDICT.append(results.store_run)
         ON_SAVE.append(joining.follow_save)
+        AROUND_DELETION.append(joining.follow_deletion)
         ON_UNDO.append(joining.follow_undo)
         ADD_TO_LIST.append(joining.add_to_list)
         ON_CORRECTION.append(course.follow_correction)

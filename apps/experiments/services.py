@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import replace
 from itertools import count
 from typing import Any
@@ -44,6 +44,8 @@ ON_CHANGE: list[Callable[[Experiment, User], None]] = []
 # They add here what follows each save. The flag says whether the save changes what the experiment does.
 # The service is the entry of the application that the user saved it for.
 ON_SAVE: list[Callable[[Experiment, By, bool, Target | None], None]] = []
+# They add here what reads an experiment before its deletion, and acts after it.
+AROUND_DELETION: list[Callable[[Experiment, By], AbstractContextManager[None]]] = []
 IN_TURN = "Each fault starts as soon as the service has recovered from the one before, so its time only sets the order."
 _SEALED = re.compile(rf"{credentials.SEALED}[\w=-]{{22,}}")
 
@@ -394,11 +396,19 @@ def delete_template(template: SavedTemplate) -> str:
     return f"Template {template.name} deleted."
 
 
-def delete_experiment(experiment: Experiment) -> str:
+@transaction.atomic
+def delete_experiment(experiment: Experiment, by: By = "") -> str:
     """Deletes an experiment, or archives it if it has runs. Returns a message that says which.
 
     Raises Refused while it has schedules.
     """
+    with ExitStack() as stack:
+        for follow in AROUND_DELETION:
+            stack.enter_context(follow(experiment, by))
+        return _delete_or_archive(experiment)
+
+
+def _delete_or_archive(experiment: Experiment) -> str:
     drafts = KeptDraft.objects.filter(address__startswith=reverse("experiments:edit", args=[experiment.pk]))
     try:
         experiment.delete()

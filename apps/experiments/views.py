@@ -371,7 +371,7 @@ def delete_template(request: HttpRequest, pk: int) -> HttpResponse:
 def delete(request: HttpRequest, pk: int) -> HttpResponse:
     experiment = get_object_or_404(_experiments(), pk=pk)
     try:
-        deletions.delete(request, experiment, lambda: services.delete_experiment(experiment))
+        deletions.delete(request, experiment, lambda: services.delete_experiment(experiment, request.user))
     except Refused as error:
         messages.error(request, str(error))
         return redirect(experiment)

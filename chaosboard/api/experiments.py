@@ -142,7 +142,7 @@ def chaos_toolkit(request: HttpRequest, pk: int) -> Any:
 
 @router.delete("/{int:pk}", response=Message, summary="Delete an experiment; one with runs is archived")
 def delete(request: HttpRequest, pk: int) -> Any:
-    return {"message": services.delete_experiment(_get(pk))}
+    return {"message": services.delete_experiment(_get(pk), request.user)}
 
 
 @router.get(

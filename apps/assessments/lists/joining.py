@@ -2,7 +2,8 @@
 
 import logging
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
@@ -40,13 +41,24 @@ def follow_save(experiment: Experiment, by: By, has_changed: bool, application: 
         tests = list(experiment.tests.select_related("test_list__entry"))
         present = basis.Present({test.test_list.entry_id for test in tests})
         moved = [test for test in tests if editing.why_foreign(test.test_list, experiment, present)]
+        listed = [test for test in tests if test.state == ListedTest.State.LISTED]
         for test in tests:
             if test in moved:
                 editing.remove(test.test_list, [test], by)
-            elif has_changed and test.state == ListedTest.State.LISTED:
+            elif has_changed and test in listed:
                 editing.announce_change(test.test_list, by)
-        if len(moved) == len(tests):
+        if set(listed or tests) <= set(moved):  # it has left every list that it was on
             _join(experiment, by, application)
+
+
+@contextmanager
+def follow_deletion(experiment: Experiment, by: By) -> Iterator[None]:
+    """Deleting an experiment changes the lists that it was on."""
+    with everything():
+        lists = [test.test_list for test in ListedTest.objects.listed().filter(experiment=experiment)]
+    yield
+    for test_list in lists:
+        editing.announce_change(test_list, by)
 
 
 def follow_undo(row: Model, by: By) -> None:

@@ -174,6 +174,13 @@ def test_an_experiment_follows_its_service_and_stays_off_once_removed(test_list,
         editing.add_experiment(test_list, sale(), "ada")
 
 
+def test_an_experiment_that_returns_to_its_service_is_on_its_list_again(test_list, shop):
+    other = factories.target("other")
+    for name in ("other", "db"):
+        save_experiment(factories.document(name, name="sale"), by="ada", instance=sale())
+    assert ("sale" in states_of(shop), "sale" in states_of(other)) == (True, False)
+
+
 def test_the_experiment_of_a_search_joins_no_list(test_list, shop):
     faults = [{"at": f"{i}s", "for": "1s", "pause": {"nodes": ["one"]}} for i in (0, 2)]
     both = save_experiment(factories.document("db", name="sale", faults=faults), by="ada", instance=sale())

@@ -14,7 +14,7 @@ from apps.assessments.models import Assessment
 from apps.audit.models import Entry
 from apps.dashboard import attention
 from apps.experiments.models import Experiment
-from apps.experiments.services import save_experiment
+from apps.experiments.services import delete_experiment, save_experiment
 from apps.notifications.models import Notice, Route
 from apps.runs import gate
 from apps.runs.models import Approval, Figures, Run
@@ -136,6 +136,7 @@ def test_an_empty_list_looks_broken(schedule, test_list, shop, admin_client):
         lambda _, by: save_experiment(
             factories.document("db", name="sale", baseline="9s"), by=by, instance=sale()
         ),
+        lambda _, by: delete_experiment(sale(), by),
     ],
 )
 def test_the_user_who_changes_the_list_is_responsible(schedule, test_list, admin_user, change):

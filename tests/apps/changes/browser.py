@@ -113,7 +113,7 @@ class Browser:
         attributes = control.attributes
         if control.tag == "a":
             return self.get(urljoin(page.address, attributes["href"]))
-        form = _form_of(control)
+        form = page.tree.css(f"#{attributes['form']}")[0] if "form" in attributes else _form_of(control)
         fields = _fields_of(form, typed or {})
         if name := attributes.get("name"):
             fields.append((name, attributes.get("value") or ""))

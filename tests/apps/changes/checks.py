@@ -5,6 +5,7 @@ import re
 from hypothesis.stateful import invariant
 
 from apps.accounts import models as accounts
+from apps.assessments.lists import states
 from apps.audit.models import Entry
 from apps.experiments.models import ExperimentVersion
 from apps.journeys import models as journeys
@@ -22,6 +23,7 @@ from tests.apps.changes.model import (
     Destination,
     Experiment,
     Journey,
+    ListSchedule,
     Schedule,
     Service,
     StatusPage,
@@ -61,11 +63,33 @@ class Checks(Steps):
 
     @invariant()
     def check_schedules(self) -> None:
-        rows = schedules.Schedule.objects.values_list("pk", "experiment", "cron", "enabled", "created_by")
+        of_experiments = schedules.Schedule.objects.filter(test_list=None)
+        rows = of_experiments.values_list("pk", "experiment", "cron", "enabled", "created_by")
         assert set(rows) == {
             (one.key, one.experiment.key, f"{one.minute} * * * *", one.enabled, one.responsible)
             for one in self.model.all(Schedule)
         }, "A schedule has other values, or another responsible user."
+
+    @invariant()
+    def check_schedules_of_lists(self) -> None:
+        of_lists = schedules.Schedule.objects.exclude(test_list=None)
+        assert set(of_lists.values_list("pk", "test_list__entry", "enabled", "created_by")) == {
+            (one.key, one.service.key, one.enabled, one.responsible) for one in self.model.all(ListSchedule)
+        }, "The schedule of a list has other values, or another responsible user."
+
+    @invariant()
+    def check_lists(self) -> None:
+        lists = states.of_applications(service.key for service in self.model.all(Service))
+        found = {(key, each.test.experiment_id): each.state for key, own in lists.items() for each in own}
+        listed = {(one.plan.target.key, one.key): one for one in self.model.all(Experiment) if one.is_listed}
+        assert found.keys() == listed.keys(), "A list does not hold what the users put there."
+        for place, experiment in listed.items():
+            if experiment.passed_as is None:
+                assert found[place] == states.NEVER_RUN, f"{experiment} has the result of another test."
+            elif experiment.passed_as != self.model.describe_test(experiment.plan):
+                assert found[place] == states.OUTDATED, f"The pass of {experiment} has outlived a change."
+            elif not experiment.is_broken:
+                assert found[place] == states.PASSED, f"{experiment} has lost its pass."
 
     @invariant()
     def check_runs(self) -> None:

@@ -9,6 +9,7 @@ ADMINISTRATOR, OWNERS = "ada", ("olga", "paul")
 MAX_DOWN = {"staging": 1.0, "production": 0.75}
 NEEDS_APPROVAL = "production"
 COMMENT = "# why: OPS-42"
+LIST = "list of tests"  # as the audit log calls it
 
 
 @dataclass(eq=False, repr=False, kw_only=True)
@@ -66,19 +67,24 @@ class Plan:
         return [self.target, *filter(None, [self.second])]
 
     @property
+    def named(self) -> list[Service]:
+        return [*self.faulted, *filter(None, [self.watched])]
+
+    @property
     def is_broken(self) -> bool:
         is_apart = any(service.environment != self.target.environment for service in self.faulted)
-        is_gone = any(not service.exists for service in (*self.faulted, self.watched) if service)
+        is_gone = any(not service.exists for service in self.named)
         return is_apart or is_gone or self.node not in self.target.nodes
 
-    def to_yaml(self, name: str) -> str:
+    def to_yaml(self, name: str, target: str = "") -> str:
+        """`target` is another spelling of its service's name."""
         second = (
             self.second and f"  - {{at: 9s, for: 1s, service: {self.second.name}, pause: {{nodes: one}}}}"
         )
         lines = [
             COMMENT,
             f"name: {name}",
-            f"target: {self.target.name}",
+            f"target: {target or self.target.name}",
             "steady_state:",
             "  - probe: {http: {path: /stock, contains: fine}}",
             f"watch: [{self.watched.name if self.watched else ''}]",
@@ -96,16 +102,28 @@ class Plan:
 
 @dataclass(eq=False, repr=False, kw_only=True)
 class Experiment(Thing):
+    """`lists` says whether it is on the list of each service that it has had. `passed_as` is of `describe_test`."""
+
     kind, page, path = "experiment", "/experiments/{}/edit/", "experiments/{}"
 
     plan: Plan
+    lists: dict[Service, bool] = field(default_factory=dict)
+    passed_as: object = None
+
+    @property
+    def environment(self) -> str:
+        return self.plan.target.environment
+
+    @property
+    def is_listed(self) -> bool:
+        return self.lists.get(self.plan.target, False)
 
     @property
     def is_broken(self) -> bool:
         return self.plan.is_broken
 
     def uses(self, service: Service) -> bool:
-        return service in (*self.plan.faulted, self.plan.watched)
+        return service in self.plan.named
 
 
 @dataclass(eq=False, repr=False, kw_only=True)
@@ -122,6 +140,17 @@ class Schedule(Thing):
     @property
     def is_broken(self) -> bool:
         return self.experiment.is_broken
+
+
+@dataclass(eq=False, repr=False, kw_only=True)
+class ListSchedule(Thing):
+    """It runs the list of `service` at half past each hour, and catches up. Each service is its own application."""
+
+    kind, page, path = Schedule.kind, Schedule.page, Schedule.path
+
+    service: Service
+    responsible: str
+    enabled: bool = True
 
 
 @dataclass(eq=False, repr=False, kw_only=True)
@@ -166,7 +195,7 @@ class Request:
     experiment: Experiment
     plan: Plan
     user: str
-    schedule: Schedule | None
+    schedule: Schedule | ListSchedule | None
     surroundings: object
     at: datetime
     approval: int | None = None
@@ -219,6 +248,42 @@ class Model:
         after = self.broken()
         back.apply()
         return [thing for thing in after if thing not in before]
+
+    def has_clash(self, *more: Thing) -> bool:
+        """Returns whether an environment would use two services, or have two experiments, of one name."""
+        things = [*self.all(), *more]
+        experiments = [one for one in things if isinstance(one, Experiment)]
+        for environment in MAX_DOWN:
+            own = [one for one in experiments if one.environment == environment]
+            used = {one for one in things if isinstance(one, Service) and one.environment == environment}
+            used |= {service for one in own for service in one.plan.named}
+            used |= {one.called for one in things if isinstance(one, Journey) and one.target in used}
+            for names in ([one.name for one in own], [one.name for one in used if one.exists]):
+                if len(set(names)) < len(names):
+                    return True
+        return False
+
+    def clashes_by(self, change: Change) -> bool:
+        back = change.apply()
+        has_clash = self.has_clash()
+        back.apply()
+        return has_clash
+
+    def spell(self, thing: Service | Experiment) -> str:
+        """Returns its name, with its environment if it has a namesake."""
+        has_namesake = any(one.name == thing.name for one in self.all(type(thing)) if one is not thing)
+        return f"{thing.environment}/{thing.name}" if has_namesake else thing.name
+
+    def list_of(self, service: Service) -> list[Experiment]:
+        return [one for one in self.all(Experiment) if one.lists.get(service)]
+
+    def schedule_of_list(self, service: Service) -> ListSchedule | None:
+        return next((one for one in self.all(ListSchedule) if one.service is service), None)
+
+    def describe_test(self, plan: Plan) -> object:
+        """Returns what a pass rests on. No name is part of it."""
+        journeys = [(one, one.is_broken) for one in self.all(Journey) if one.target is plan.target]
+        return plan, [service.nodes for service in plan.faulted], journeys
 
     def schedules_of(self, experiment: Experiment) -> list[Schedule]:
         return [schedule for schedule in self.all(Schedule) if schedule.experiment is experiment]

@@ -23,12 +23,17 @@ def services(model: Model) -> list[Service]:
     return model.all(Service)
 
 
+def callers_and_called(model: Model) -> list[tuple[Service, Service]]:
+    pairs = permutations(services(model), 2)
+    return [(a, b) for a, b in pairs if not model.has_clash(Journey(name="", target=a, called=b))]
+
+
 def editable(model: Model) -> list[Thing]:
     return [*model.sound(Journey), *(thing for thing in model.all(OfOneService) if thing.service.exists)]
 
 
 class OtherSteps(Steps):
-    @step(user=USERS, pair=lambda model: list(permutations(services(model), 2)))
+    @step(user=USERS, pair=callers_and_called)
     def add_journey(self, user: str, pair: tuple[Service, Service]) -> None:
         journey = Journey(name=self.model.new_name("order"), target=pair[0], called=pair[1])
         body = {"name": journey.name, "steps": [{"get": "/"}, {"get": "/", "service": journey.called.name}]}
@@ -40,7 +45,7 @@ class OtherSteps(Steps):
     def add_destination(self, user: str, service: Service) -> None:
         destination = Destination(name=self.model.new_name("pager"), service=service)
         url = f"http://{self.model.addresses[0]}/"
-        body = {"name": destination.name, "provider": "webhook", "url": url, "services": [service.name]}
+        body = {"name": destination.name, "provider": "webhook", "url": url, "services": [self.model.spell(service)]}
         self.add(user, destination, self.browsers[user].call("POST", "notifications", body))
 
     @step(user=USERS, service=services)

@@ -22,6 +22,7 @@ from tests.apps.changes.model import (
     MAX_DOWN,
     NEEDS_APPROVAL,
     Experiment,
+    ListSchedule,
     Model,
     Plan,
     Request,
@@ -134,6 +135,7 @@ class RunSteps(Steps):
         (name,), target = injected[0]
         hit = [node.address for node in target.nodes if node.name == name]
         assert hit == [plan.node.address], "A fault has hit another node than the one in the request."
+        request.experiment.passed_as = self.model.describe_test(plan)
 
     @step(user=USERS, environment=st.sampled_from(["", *MAX_DOWN]), starts_in=st.sampled_from([0, 25]))
     def add_freeze(self, user: str, environment: str, starts_in: int) -> None:
@@ -173,6 +175,8 @@ class RunSteps(Steps):
             if schedule.responsible == user and schedule.enabled:
                 assert schedule.experiment.name in question.words_in(), "The question leaves out a schedule."
                 schedule.enabled = False
+        for of_list in self.model.all(ListSchedule):
+            of_list.enabled &= of_list.responsible != user
         assert browser.press(question, label).is_accepted
         self.model.users.remove(user)
         for request in self.model.queued():

@@ -26,7 +26,9 @@ def services(model: Model) -> list[Service]:
 
 
 def free_names(model: Model) -> list[str]:
-    return [name for name in NAMES if name not in [service.name for service in services(model)]]
+    """Returns the names that at least one environment lacks."""
+    taken = [service.name for service in services(model)]
+    return [name for name in NAMES if taken.count(name) < len(MAX_DOWN)]
 
 
 def _free_node_name(service: Service) -> str:
@@ -46,11 +48,15 @@ class ServiceSteps(ExperimentSteps):
         nodes = tuple(Node(node, self.model.addresses.pop()) for node in NODE_NAMES[:3])
         body = {"name": name, "kind": "http", "environment": environment, "nodes": _describe_nodes(nodes)}
         answer = self.browsers[user].call("POST", "services", body | {"force": True})
-        self.add(user, Service(name=name, environment=environment, nodes=nodes), answer)
+        if self.model.has_clash(service := Service(name=name, environment=environment, nodes=nodes)):
+            assert answer.status == 400, "A name means two services in one environment."
+        else:
+            self.add(user, service, answer)
 
     @step(user=USERS, service=services, name=free_names, way=WAYS)
     def rename_service(self, user: str, service: Service, name: str, way: str) -> None:
-        self.edit(user, service, way, Change(service, "name", name), {"name": name}, {"name": name})
+        if name != service.name:
+            self.edit(user, service, way, Change(service, "name", name), {"name": name}, {"name": name})
 
     @step(user=USERS, service=services, way=WAYS)
     def describe_service(self, user: str, service: Service, way: str) -> None:
@@ -101,10 +107,13 @@ class ServiceSteps(ExperimentSteps):
             is_named = thing.name in page.words_in()
             assert is_named or not thing.uses(service), f"The Delete page leaves out a {thing.kind}."
         experiments = [one for one in self.model.all(Experiment) if service in one.plan.faulted]
-        if experiments or not page.find_control("Delete service"):
+        schedule = self.model.schedule_of_list(service)
+        if experiments or schedule or not page.find_control("Delete service"):
             assert browser.call("DELETE", f"services/{service.key}").status == 409
             if not follows_advice:
                 return
+            if schedule:
+                self.delete_schedule(user, schedule, undoes=False)
             for experiment in experiments:
                 self.delete_experiment(user, experiment, undoes=False)
             self._delete_runs(user, service)

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule
 
 from tests.apps.changes.browser import Browser, Page, Typed
-from tests.apps.changes.model import Change, Experiment, Model, Plan, Thing
+from tests.apps.changes.model import LIST, Change, Experiment, Model, Plan, Service, Thing
 
 PAGE, OLD_TAB, API, OLD_VERSION = "a new tab", "an old tab", "the API", "the API with an old version"
 WAYS = st.sampled_from([API, OLD_TAB, OLD_VERSION, PAGE])
@@ -72,6 +72,15 @@ class Steps(RuleBasedStateMachine):
         self.changes += 1
         self.to_be_logged.append((user, kind))
 
+    def take_over_list(self, user: str, service: Service) -> None:
+        if schedule := self.model.schedule_of_list(service):
+            schedule.responsible = user
+
+    def note_listing(self, user: str, experiment: Experiment, service: Service, is_listed: bool) -> None:
+        experiment.lists[service] = is_listed
+        self.take_over_list(user, service)
+        self.note_change(user, LIST)
+
     def open_tab(self, user: str, thing: Thing | None, address: str, way: str = PAGE) -> Tab:
         """Loads the address, unless the way is to use what the user has loaded before."""
         if way == PAGE or (user, address) not in self.tabs:
@@ -90,8 +99,13 @@ class Steps(RuleBasedStateMachine):
             thing.key = json.loads(answer.text)["id"] if answer.text else int(answer.location.split("/")[-2])
         keys = [other.key for other in self.model.things if other.kind == thing.kind]
         assert thing.key not in keys, f"A new {thing.kind} has taken over an earlier one."
+        self.note_new(user, thing)
+
+    def note_new(self, user: str, thing: Thing) -> None:
         self.model.things.append(thing)
         self.note_change(user, thing.kind)
+        if isinstance(thing, Experiment):
+            self.note_listing(user, thing, thing.plan.target, is_listed=True)
 
     def edit(
         self,
@@ -120,6 +134,9 @@ class Steps(RuleBasedStateMachine):
                     body = body | {"version": version}
             answer = browser.call("PUT", path, body)
         if tab and self._is_refused_as_stale(thing, tab, answer, typed):
+            return False
+        if self.model.clashes_by(change):
+            assert not answer.is_accepted, "A name means two things in one environment."
             return False
         if broken := self.model.broken_by(change):
             assert not answer.is_accepted, f"A change broke {broken} without a question."

@@ -22,6 +22,8 @@ from apps.targets.models import Environment
 from engine.drivers import REGISTRY as DRIVERS
 from tests.apps.changes.browser import Browser
 from tests.apps.changes.checks import Checks
+from tests.apps.changes.file_steps import FileSteps
+from tests.apps.changes.list_steps import ListSteps
 from tests.apps.changes.model import (
     ADMINISTRATOR,
     MAX_DOWN,
@@ -34,9 +36,8 @@ from tests.apps.changes.model import (
     Team,
 )
 from tests.apps.changes.other_steps import OtherSteps
-from tests.apps.changes.run_steps import RunSteps
 from tests.apps.changes.service_steps import ServiceSteps
-from tests.apps.changes.steps import Clock
+from tests.apps.changes.steps import API, PAGE, Clock
 from tests.support.rows import factories
 
 SEQUENCES = int(os.environ.get("SEQUENCES", "20"))
@@ -44,7 +45,7 @@ SEED = int(os.environ.get("SEED", "1"))
 STEPS = int(os.environ.get("STEPS", "6"))
 
 
-class Changes(ServiceSteps, RunSteps, OtherSteps, Checks):
+class Changes(ServiceSteps, ListSteps, FileSteps, OtherSteps, Checks):
     """All steps and all checks."""
 
 
@@ -100,8 +101,9 @@ def addresses() -> Iterator[list[str]]:
 
 
 @pytest.fixture
-def start(db: None, clock: Clock, addresses: list[str], monkeypatch: pytest.MonkeyPatch) -> Changes:
-    """A dashboard with one of everything, a finished run, a queued one, a request for approval, and open tabs."""
+def empty(db: None, clock: Clock, addresses: list[str], monkeypatch: pytest.MonkeyPatch) -> Changes:
+    """A dashboard with only its users and environments."""
+    monkeypatch.setattr("apps.assessments._watching.watch", lambda target: None)  # it starts a process
     monkeypatch.setattr(DRIVERS.get("memory"), "chosen", True)  # so that the form of a service offers it
     monkeypatch.setattr("django.test.client.store_rendered_templates", lambda *_, **__: None)  # it is slow
     monkeypatch.setattr("celery.Celery.send_task", lambda *_, **__: None)  # there is no broker
@@ -109,8 +111,13 @@ def start(db: None, clock: Clock, addresses: list[str], monkeypatch: pytest.Monk
         confirmation = "approval" if name == NEEDS_APPROVAL else ""
         Environment.objects.create(name=name, max_down=share, confirmation=confirmation)
     users = [factories.user(ADMINISTRATOR, "administrator"), *map(factories.user, OWNERS)]
-    steps = Changes(Model(addresses), {}, {user.username: Browser(user) for user in users}, clock)
-    model = steps.model
+    return Changes(Model(addresses), {}, {user.username: Browser(user) for user in users}, clock)
+
+
+@pytest.fixture
+def start(empty: Changes) -> Changes:
+    """A dashboard with one of everything, a finished run, a queued one, a request for approval, and open tabs."""
+    steps, model = empty, empty.model
     for name in ("web", "cache", "basic", "shop"):
         steps.add_service(ADMINISTRATOR, name, NEEDS_APPROVAL if name == "shop" else "staging")
     web, cache, basic, shop = model.all(Service)
@@ -125,6 +132,7 @@ def start(db: None, clock: Clock, addresses: list[str], monkeypatch: pytest.Monk
     steps.press_run("olga", model.all(Experiment)[0], "a new tab")
     steps.perform_run(model.queued()[0], "")
     steps.let_half_an_hour_pass()
+    steps.schedule_list("paul", web)
     open_tabs(steps)
     steps.last_entry = Entry.objects.latest("pk").pk
     return steps
@@ -157,3 +165,42 @@ def test_no_sequence_of_changes_loses_work_or_breaks_something_in_silence(start:
         suppress_health_check=list(HealthCheck),
     )
     run_state_machine_as_test(seed(SEED)(lambda: Sequence(start)), settings=limits)
+
+
+def walk_through_lists_and_names(steps: Changes) -> Iterator[object]:
+    """Takes each step for lists, files and equal names, since short random sequences may miss some."""
+    model = steps.model
+    yield steps.add_service("olga", "web", "staging")
+    yield steps.add_service("olga", "cache", "staging")
+    web, cache = model.all(Service)
+    yield steps.add_experiment("olga", plan := Plan(web, web.nodes[0]), reuses_name=False)
+    (trial,) = model.all(Experiment)
+    yield steps.schedule_list("olga", web)
+    yield steps.schedule_list("paul", web)
+    yield steps.remove_test("paul", trial, PAGE)
+    yield steps.add_test_again("olga", trial)
+    yield steps.press_run_all("paul", web)
+    yield steps.rename_service("paul", web, "shop", API)
+    yield steps.apply_to_production("paul", web)
+    live, live_trial = model.all(Service)[-1], model.all(Experiment)[-1]
+    assert (live.name, live_trial.name) == (web.name, trial.name)
+    yield steps.lengthen_fault("paul", trial, API)
+    yield steps.let_half_an_hour_pass()
+    assert [request.plan.target for request in model.requests] == [web, web, live]
+    yield steps.rewrite_experiment("olga", trial, Plan(cache, cache.nodes[0]))
+    yield steps.rewrite_experiment("paul", trial, plan)
+    yield steps.move_service(web, API, insists=True)
+    yield steps.rename_service("olga", live, "cache", API)
+    yield steps.delete_service("olga", live, follows_advice=True)
+    yield steps.add_service("paul", "shop", "production")
+    live = model.all(Service)[-1]
+    yield steps.add_experiment_of_same_name("paul", trial, Plan(live, live.nodes[0]))
+    assert model.all(Experiment)[-1].name == trial.name
+    yield steps.delete_experiment("olga", trial, undoes=False)
+
+
+@pytest.mark.slow
+def test_lists_files_and_equal_names_in_one_fixed_sequence(empty: Changes) -> None:
+    for _ in walk_through_lists_and_names(empty):
+        for check in (name for name in vars(Checks) if name.startswith("check_")):
+            getattr(empty, check)()
