@@ -9,6 +9,7 @@ from typing import NamedTuple
 from apps import rights, sites
 from apps.accounts import visibility
 from apps.accounts.roles import Role, sight
+from apps.journeys.models import Journey
 from apps.journeys.services import with_journeys
 from apps.rights import By
 from apps.runs.visibility.involved import Involved, of_services
@@ -133,7 +134,9 @@ class _Scope:
         self._rows = {row.name: row for row in rows.values()}
         self.rows = list(rows.values())
         self._privilege_problems = cache(lambda name: rights.problems(self._rows[name].privileges(), ""))
-        self.names = [*self._rows, *(other.name for row in rows.values() for other in row.depends_on.all())]
+        self._off_map = complete().filter(pk__in=(_called_by_journeys(rows) - rows.keys()) & set(seen))
+        needed = (other for row in rows.values() for other in row.depends_on.all())
+        self.names = [*self._rows, *(other.name for other in (*needed, *self._off_map))]
 
     def plan(
         self,
@@ -148,6 +151,8 @@ class _Scope:
         rows = self._rows.values()
         marked = data_loss.mark_stateless(list(map(self._service_within_scope, rows)), options.stateless)
         services = {service.name: service for service in with_journeys(marked)}
+        for row in self._off_map:  # journeys send requests to it, but it gets no fault
+            services.setdefault(row.name, replace(row.to_engine(), depends_on=(), optional=()))
         max_durations = {
             row.name: row.environment.max_duration for row in rows if row.environment.max_duration
         }
@@ -242,6 +247,12 @@ def refuse_other_environment(service: Target, entry: Target) -> None:
             f"{service.name} is in environment {service.environment}, not in {entry.environment}.",
             "Assess it in its own environment.",
         )
+
+
+def _called_by_journeys(services: Iterable[int]) -> set[int]:
+    """Returns the ids of the other services that the journeys of these services name."""
+    named = Journey.objects.filter(target__in=list(services)).values_list("services", flat=True)
+    return {key for keys in named for key in keys.values()}
 
 
 def _connected_service_ids(entry: int, seen: Collection[int]) -> set[int]:

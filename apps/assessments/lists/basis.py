@@ -48,8 +48,14 @@ class Present:
             self.members = {entry: service_map.members(entry) for entry in entries}
             keys = {key for members in self.members.values() for key in members}
             self._objectives = objectives.stored()
-            self._nodes = _by_service(Node.objects.filter(target__in=keys).values(*_OF_NODES))
+            self._nodes: dict[int | None, list[Json]] = {}
+            self._read_nodes(keys)
             self._journeys = _by_service(Journey.objects.filter(target__in=keys).values(*_OF_JOURNEYS))
+
+    def _read_nodes(self, services: Iterable[int | None]) -> None:
+        if unread := set(services) - self._nodes.keys():
+            found = _by_service(Node._base_manager.filter(target__in=unread).values(*_OF_NODES))
+            self._nodes |= {key: found[key] for key in unread}
 
     def of_test(
         self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None = None
@@ -58,6 +64,7 @@ class Present:
         members = self.members[test.test_list.entry_id]
         services = _services_with_faults(version) if version else {test.service_id, test.dependency_id}
         listed = [key for key in services if key in self._services and not self._services[key]["selector"]]
+        self._read_nodes(listed)  # an experiment may have faults outside its application
         nodes = [node for key in listed for node in self._nodes[key]]
         journeys = [journey for key in members for journey in self._journeys[key]]
         addresses = sorted((node["target"], node["address"]) for node in nodes)

@@ -181,6 +181,24 @@ def test_an_experiment_that_returns_to_its_service_is_on_its_list_again(test_lis
     assert ("sale" in states_of(shop), "sale" in states_of(other)) == (True, False)
 
 
+def test_a_journey_may_call_a_service_that_the_map_does_not_connect(test_list, shop):
+    other = factories.target("other")
+    other.nodes.update(address="127.0.0.1:9")
+    journeys.save({"name": "sign in", "steps": [{"get": "/", "service": "other"}]}, shop, "ada")
+    assert perform(running.start(test_list, by="ada")).state == "done"
+    assert not Run.objects.hitting([other.pk]).exists()
+
+
+def test_a_pass_rests_on_the_nodes_of_a_service_outside_the_application(test_list, shop):
+    other = factories.target("other")
+    faults = [{"for": "1s", "service": "other", "pause": {"nodes": ["one"]}}]
+    save_experiment(factories.document("db", name="sale", faults=faults), by="ada", instance=sale())
+    end(request_run(sale()), PASSED)
+    assert states_of(shop)["sale"] == "passed"
+    other.nodes.update(address="127.0.0.1:9")
+    assert states_of(shop)["sale"] == "Its nodes have changed since"
+
+
 def test_the_experiment_of_a_search_joins_no_list(test_list, shop):
     faults = [{"at": f"{i}s", "for": "1s", "pause": {"nodes": ["one"]}} for i in (0, 2)]
     both = save_experiment(factories.document("db", name="sale", faults=faults), by="ada", instance=sale())

@@ -43,7 +43,9 @@ class ExperimentSteps(Steps):
         earlier = [thing for thing in self.model.things if isinstance(thing, Experiment)]
         free = sorted({one.name for one in earlier} - {one.name for one in experiments(self.model)})
         name = free[0] if reuses_name and free else self.model.new_name("trial")
-        answer = self.browsers[user].call("POST", "experiments", plan.to_yaml(name, self.model.spell(plan.target)))
+        answer = self.browsers[user].call(
+            "POST", "experiments", plan.to_yaml(name, self.model.spell(plan.target))
+        )
         if answer.is_accepted or name not in free or "archived" not in answer.text:
             self.add(user, Experiment(name=name, plan=plan), answer)
 

@@ -18,7 +18,9 @@ APPS = ("assessments", "audit", "experiments", "journeys", "schedules", "targets
 
 
 def read_tables() -> dict[str, list[Any]]:
-    models = [model for app in APPS for model in apps.get_app_config(app).get_models(include_auto_created=True)]
+    models = [
+        model for app in APPS for model in apps.get_app_config(app).get_models(include_auto_created=True)
+    ]
     return {model.__name__: list(model._base_manager.order_by("pk").values_list()) for model in models}
 
 
@@ -33,7 +35,9 @@ def exportable(model: Model) -> list[Service]:
 
 def only_in_staging(model: Model) -> list[Service]:
     """Returns the services whose name, and whose tests' names, production can take."""
-    taken = {one.name for one in model.things if isinstance(one, Experiment) and one.environment == NEEDS_APPROVAL}
+    taken = {
+        one.name for one in model.things if isinstance(one, Experiment) and one.environment == NEEDS_APPROVAL
+    }
     return [
         service
         for service in exportable(model)
@@ -92,7 +96,9 @@ class FileSteps(Steps):
         self.note_new(user, Experiment(name=test.name, key=key, plan=plan))
 
     def _export(self, user: str, service: Service) -> str:
-        answer = self.browsers[user].call("GET", f"applications/export?application={service.environment}/{service.name}")
+        answer = self.browsers[user].call(
+            "GET", f"applications/export?application={service.environment}/{service.name}"
+        )
         assert answer.is_accepted, answer.complaint
         return str(json.loads(answer.text)["yaml"])
 
@@ -106,4 +112,6 @@ class FileSteps(Steps):
         assert answer.status == status, answer.complaint
         changed = [name for name, rows in read_tables().items() if rows != before[name]]
         # The first call for an application stores its empty list.
-        assert changed in ([], ["ListOfTests"] * (not self.model.list_of(service) and status == 200)), answer.text
+        assert changed in ([], ["ListOfTests"] * (not self.model.list_of(service) and status == 200)), (
+            answer.text
+        )

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment
 from apps.schedules import services as schedules
+from apps.schedules.models import Slot
 from tests.apps.changes.model import (
     NEEDS_APPROVAL,
     Experiment,
@@ -103,7 +104,8 @@ class ListSteps(RunSteps):
         if not own.exists():
             self._perform_queued_runs()
             schedules.tick()
-        assert own.exists(), "A schedule has not started its list."
+        slot = Slot.objects.filter(schedule=schedule.key).order_by("fire_time").last()
+        assert own.exists(), f"A schedule has not started its list: {slot and slot.reason}"
         self._run_list(own.get(), schedule.responsible, schedule.service, schedule)
 
     def _run_list(
@@ -114,7 +116,9 @@ class ListSteps(RunSteps):
         approver = ""
         if service.environment == NEEDS_APPROVAL:
             approve = f"approvals/{assessment.approval_id}/approve"
-            assert not self.browsers[user].call("POST", approve, {}).is_accepted, "Its own user approved a list."
+            assert not self.browsers[user].call("POST", approve, {}).is_accepted, (
+                "Its own user approved a list."
+            )
             approver = next((other for other in self.model.users if other != user), "")
             path = approve if approver else f"assessments/{assessment.pk}/stop"
             answer = self.browsers[approver or user].call("POST", path, {})

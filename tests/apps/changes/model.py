@@ -282,7 +282,7 @@ class Model:
 
     def describe_test(self, plan: Plan) -> object:
         """Returns what a pass rests on. No name is part of it."""
-        journeys = [(one, one.is_broken) for one in self.all(Journey) if one.target is plan.target]
+        journeys = [one for one in self.all(Journey) if one.target is plan.target]
         return plan, [service.nodes for service in plan.faulted], journeys
 
     def schedules_of(self, experiment: Experiment) -> list[Schedule]:

@@ -45,7 +45,12 @@ class OtherSteps(Steps):
     def add_destination(self, user: str, service: Service) -> None:
         destination = Destination(name=self.model.new_name("pager"), service=service)
         url = f"http://{self.model.addresses[0]}/"
-        body = {"name": destination.name, "provider": "webhook", "url": url, "services": [self.model.spell(service)]}
+        body = {
+            "name": destination.name,
+            "provider": "webhook",
+            "url": url,
+            "services": [self.model.spell(service)],
+        }
         self.add(user, destination, self.browsers[user].call("POST", "notifications", body))
 
     @step(user=USERS, service=services)
