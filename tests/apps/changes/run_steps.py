@@ -124,7 +124,7 @@ class RunSteps(Steps):
         with without_thread, patch.object(connection, "close"):
             runs.execute(request.run, perform)
         run, plan = Run.objects.select_related("version").get(pk=request.run), request.plan
-        assert run.state == "done"
+        assert run.state == "done", f"The run is still {run.state}."
         assert "internal error" not in run.headline, run.headline
         reasons = list(self.model.reasons_against(request, self.clock.read()))
         request.ran_as = run.version.text

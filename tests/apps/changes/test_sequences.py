@@ -161,8 +161,6 @@ def test_no_sequence_of_changes_loses_work_or_breaks_something_in_silence(start:
         max_examples=SEQUENCES,
         stateful_step_count=STEPS,
         database=None,
-        phases=["generate"],
-        report_multiple_bugs=False,
         deadline=None,
         suppress_health_check=list(HealthCheck),
     )
