@@ -70,7 +70,7 @@ def test_an_address_a_request_and_a_login_give_a_data_check_on_the_worker(cleanu
     _setups.perform(Setup.objects.get().pk)
     result = client.get(page).text
     assert f"stored in {store.name}" in result
-    assert f"?action=data&amp;target={worker.pk}" in result
+    assert f'href="/applications/{Setup.objects.get().target_id}/">Choose tests' in result
 
     journey = Journey.objects.get()
     repeating = {"name": "repeat", "steps": [{"post": "/store", "json": EVENT}]}
@@ -80,7 +80,7 @@ def test_an_address_a_request_and_a_login_give_a_data_check_on_the_worker(cleanu
     assert (">Passed<" in tried, PASSWORD in tried) == (False, False)
 
 
-def test_one_node_of_a_cluster_gives_the_plan_of_its_assessment(cleanup):
+def test_one_node_of_a_cluster_gives_its_tests_and_their_plan(cleanup):
     (port, url), (_, replica_url) = locked_store(cleanup), locked_store(cleanup)
     redis.Redis.from_url(url).config_set("repl-diskless-sync-delay", 0)
     replica, client = redis.Redis.from_url(replica_url), member("blue")
@@ -94,7 +94,8 @@ def test_one_node_of_a_cluster_gives_the_plan_of_its_assessment(cleanup):
     assert "are not allowed to change" in find(member("red"), url).text
     assert Target.objects.get().nodes.count() == 2
 
-    page = client.get(proposed)
+    assert "Writes test data" in client.post(f"{proposed}propose/").text
+    page = client.get(reverse("assessments:plan", args=[Target.objects.get().pk]))
     assert page.context["plan"].steps[0].document["workload"]
     assert "has no append-only file" in page.text
     assert PASSWORD not in page.text
