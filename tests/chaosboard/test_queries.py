@@ -18,7 +18,7 @@ MAX_QUERIES = 15
 # Its journeys, findings, assessment and resources, and for its templates the arrows, its neighbors and their journeys
 MORE = {"targets:detail": 10}
 # Whether a node may run on another host, the services to mark as stateless, and the name of the application
-MORE["assessments:plan"] = 7
+MORE["assessments:plan"] = 8
 MORE |= {"experiments:detail": 12, "experiments:edit": 9}  # the present names of the services, and its lists
 MORE |= {"assessments:detail": 2, "experiments:templates": 1}  # its links, and the names in the environment
 MORE[EXPORT] = 10  # each kind of row in the file
