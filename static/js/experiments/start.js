@@ -8,7 +8,8 @@ const part = (id) => document.getElementById(id)
 const application = form.elements.application ? { application: form.elements.application.value } : {}
 const drawMaps = () => part('picker').querySelectorAll('.picker').forEach(drawPicker)
 let pending = new AbortController()
-let isTargetNew = false // then the defaults of the other fields change too
+// With a new action or target, the defaults of the other fields change too. Either can be chosen before this script runs.
+let isTargetNew = [...form.querySelectorAll('[name=action], [name=target]')].some((radio) => radio.checked !== radio.defaultChecked)
 let isFaultNew = false // a failover's fields and its default limit depend on its fault
 let isImpactChosen = 'impactChosen' in part('choices').dataset // until then, the server proposes one
 
@@ -68,7 +69,8 @@ form.addEventListener('input', ({ target }) => {
 })
 addEventListener('resize', drawMaps)
 addEventListener('pageshow', () => {
-  if ('checked' in part('choices').dataset || !part('picker').querySelector(':checked')) setBusy(false)
+  const isCurrent = 'checked' in part('choices').dataset || !part('picker').querySelector(':checked')
+  if (isCurrent && !isTargetNew) setBusy(false)
   else update()
 })
 drawMaps()

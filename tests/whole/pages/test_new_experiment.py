@@ -90,3 +90,14 @@ def test_a_main_job_starts_in_five_clicks_and_its_report_explains_it(shop, looke
     for box in (part.bounding_box() for part in (verdict, recovery, why)):
         assert box["y"] + box["height"] <= FIRST_SCREEN
     assert serious(page) == []
+
+
+def test_a_choice_made_before_the_script_has_loaded_counts(shop, page):
+    script, held = "**/js/experiments/start*.js*", []
+    log_in(page, shop)
+    page.route(script, lambda route: held.append(route))
+    with page.expect_request(script):
+        page.goto(f"{shop.url}/experiments/start/", wait_until="commit")
+    page.get_by_role("radio", name=re.compile("^Cut off")).click()
+    held[0].continue_()
+    expect(page.get_by_role("radio", name="Calls from shop to redis")).to_be_enabled()
