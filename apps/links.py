@@ -18,7 +18,7 @@ def absolute(path: str = "") -> str:
     return str(started or settings.CHAOSBOARD_URL).rstrip("/") + path  # type: ignore[misc]  # as above
 
 
-def unlisted(response: HttpResponse) -> HttpResponse:
+def add_privacy_headers(response: HttpResponse) -> HttpResponse:
     """Disables caching, search indexing and the Referer header for a response."""
     response["Cache-Control"] = "private, no-store"
     response["X-Robots-Tag"] = "noindex, nofollow"

@@ -33,7 +33,7 @@ def ended(assessment: Assessment) -> None:
         title = "No new findings" if is_conclusive else "Assessment inconclusive"
     lines = [
         f"{assessment.report['headline']}{f' · {closed:,} closed' if closed else ''}.",
-        *_shortened(new),
+        *_limit_lines(new),
     ]
     is_quiet = is_conclusive and not (new or assessment.reason)
     _notify(
@@ -65,7 +65,7 @@ def _list_ended(assessment: Assessment) -> None:
     if of_findings := _change(new, assessment.closed_findings.count()):
         lines.append(of_findings["text"])
     for heading, tests in sections.items():
-        lines += [f"{heading}:", *_shortened([f"- {test}" for test in tests])] if tests else []
+        lines += [f"{heading}:", *_limit_lines([f"- {test}" for test in tests])] if tests else []
     change = _main_change(changed, assessment.target_version) or of_findings
     is_quiet = assessment.verdict == Verdict.HELD and not sections["Got worse"]
     title = "Stopped" if assessment.state == Assessment.State.STOPPED else shown(assessment.verdict)
@@ -76,7 +76,7 @@ def _line(test: ResultOfTest) -> str:
     return f"{test.title}: {test.text}" if test.text else test.title
 
 
-def _shortened(lines: list[str]) -> list[str]:
+def _limit_lines(lines: list[str]) -> list[str]:
     return [*lines[:MAX_LISTED], f"+{len(lines) - MAX_LISTED} more"] if len(lines) > MAX_LISTED else lines
 
 

@@ -11,7 +11,7 @@ from django.views.decorators.http import require_GET, require_POST
 
 from apps.assessments.models import Assessment, AssessmentShare, FindingEvent
 from apps.assessments.page_parts import files, paper
-from apps.links import unlisted
+from apps.links import add_privacy_headers
 from apps.reports.files.pdf import SHEETS
 from apps.reports.services import expiry, take_back
 from apps.reports.views import throttled
@@ -86,4 +86,4 @@ def _answer_publicly(
     version = hash((link.made_at, assessment.state, assessment.steps_done, events.count()))
     with as_team_of(assessment.target):
         key = f"shared-assessment:{link.pk}:{version}:{form}"
-        return unlisted(throttled(request, key, lambda: make(link)))
+        return add_privacy_headers(throttled(request, key, lambda: make(link)))

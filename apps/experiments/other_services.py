@@ -43,7 +43,7 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
     """
     with everything():
         followed = version.followed()
-        if lost := followed.lost or _shadowed(followed.references.get("services", {}), target):
+        if lost := followed.lost or _check_names_still_match(followed.references.get("services", {}), target):
             raise Refused(lost[0], "Edit the experiment.")
         rows = version.fault_services.select_related("target") if version.fault_names else ()
         services = [row.target for row in rows]
@@ -56,7 +56,7 @@ def checked(version: ExperimentVersion, target: Target) -> list[Target]:
     return services
 
 
-def _shadowed(keys: Mapping[str, int | None], target: Target) -> list[str]:
+def _check_names_still_match(keys: Mapping[str, int | None], target: Target) -> list[str]:
     """An earlier version may refer to a service whose name now means another one in the target's environment."""
     others = {name: key for name, key in keys.items() if key and key != target.pk}
     meant = keys_in(target.environment.name, others)

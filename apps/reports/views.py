@@ -12,7 +12,7 @@ from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST
 
 from apps import uploads
-from apps.links import unlisted
+from apps.links import add_privacy_headers
 from apps.reports import _live, contents, services
 from apps.reports import page as _page
 from apps.reports.files.exports import FORMATS
@@ -176,7 +176,7 @@ def shared(request: HttpRequest, token: str) -> HttpResponse:
         }
         return render(request, "reports/standalone.html", context)
 
-    return unlisted(_cached_for_share(request, link, "page", page))
+    return add_privacy_headers(_cached_for_share(request, link, "page", page))
 
 
 @login_not_required
@@ -186,7 +186,9 @@ def shared_file(request: HttpRequest, token: str, form: str) -> HttpResponse:
     link = _public_share_or_404(token)
     if form not in FORMATS:
         raise Http404
-    return unlisted(_cached_for_share(request, link, form, lambda: _download_report(request, link.run, form)))
+    return add_privacy_headers(
+        _cached_for_share(request, link, form, lambda: _download_report(request, link.run, form))
+    )
 
 
 # Links, notes and attachments that users add to a report

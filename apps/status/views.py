@@ -7,7 +7,7 @@ from django.views.decorators.http import require_http_methods, require_POST, req
 
 from apps import deletions, paging
 from apps.audit import versions
-from apps.links import unlisted
+from apps.links import add_privacy_headers
 from apps.status import contents
 from apps.status.forms import PageForm
 from apps.status.models import StatusPage
@@ -28,7 +28,7 @@ def wall(request: HttpRequest, key: str) -> HttpResponse:
 def _shown(request: HttpRequest, key: str, template: str) -> HttpResponse:
     status_page = get_object_or_404(StatusPage, key=key)
     response = render(request, template, {"page": status_page, "status": contents.latest(status_page)})
-    return response if status_page.public else unlisted(response)
+    return response if status_page.public else add_privacy_headers(response)
 
 
 @require_safe

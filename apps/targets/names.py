@@ -58,7 +58,11 @@ def services_in(
     own = Q(environment__name=environment)
     is_taken = Exists(Target._base_manager.filter(own, name=OuterRef("name")))
     found: list[Any] = list(rows.filter(own | ~is_taken).annotate(is_open=has_namesake(Target) & ~is_taken))
-    used = _Uses().of(environment) if environment and any(row.is_open for row in found) else set()
+    used = (
+        _Uses().find_used_services(environment)
+        if environment and any(row.is_open for row in found)
+        else set()
+    )
     return {row.name: row for row in found if not row.is_open or row.pk in used}
 
 
@@ -82,7 +86,7 @@ def refuse_namesakes() -> None:
     uses = _Uses()
     for environment in sorted({place for place, _ in uses.services.values()}):
         places: dict[str, str] = {}
-        for place, name in sorted(uses.services[key] for key in uses.of(environment)):
+        for place, name in sorted(uses.services[key] for key in uses.find_used_services(environment)):
             if places.setdefault(name, place) != place:
                 with all_that_is_seen():
                     shown = f"named “{name}”" if Target.objects.filter(name=name).exists() else "of one name"
@@ -111,8 +115,8 @@ class _Uses:
             for key in (references or {}).get("services", {}).values()
         ]
 
-    def of(self, environment: str) -> set[int]:
-        """Returns its own services, all that the map connects to them, and what its runs would name besides."""
+    def find_used_services(self, environment: str) -> set[int]:
+        """Returns the environment's services, all that the map connects to them, and those that its runs name."""
         own = {key for key, (place, _) in self.services.items() if place == environment}
         used, both_ways = set(own), [*self._arrows, *((to, start) for start, to in self._arrows)]
         while more := _ends(both_ways, used) - used:

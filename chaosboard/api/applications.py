@@ -128,7 +128,7 @@ def _summary(application: lookup.Application, tally: states.Tally) -> Json:
     }
 
 
-def _named(test: ListedTest) -> Json:
+def _describe_test(test: ListedTest) -> Json:
     return {
         "id": test.pk,
         "title": test.title,
@@ -140,7 +140,7 @@ def _named(test: ListedTest) -> Json:
 
 
 def _with_state(row: Row) -> Json:
-    return _named(row.test) | {
+    return _describe_test(row.test) | {
         "state": row.state.state,
         "reason": row.state.why_outdated or row.headline,
         "problem": row.problem,
@@ -160,7 +160,7 @@ def _describe(pk: int, version: str = "") -> Json:
             "confirmation": application.entry.environment.confirmation,
             "tests": [_with_state(row) for _, rows in content.groups for row in rows],
             "proposals": [
-                _named(test) | {"offer": value, "is_declined": test.state == ListedTest.State.REMOVED}
+                _describe_test(test) | {"offer": value, "is_declined": test.state == ListedTest.State.REMOVED}
                 for _, offers in content.offers
                 for test, value, _ in offers
             ],

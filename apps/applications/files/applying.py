@@ -47,12 +47,12 @@ def apply(
         return trial
     with ExitStack() as examined, ExitStack() as started:
         for where, nodes in tried.node_changes:
-            with trial.at(where):
+            with trial.locate_errors(where):
                 examined.enter_context(nodes.examined(force=allow_unreachable))
         with transaction.atomic():
             _store(changes := Changes(described, by, prune), force)
             for where, nodes in tried.node_changes:
-                with trial.at(where):
+                with trial.locate_errors(where):
                     started.callback(release, start(nodes.described, nodes.known))
         started.pop_all()
     return changes

@@ -28,20 +28,20 @@ LISTED = ListedTest.State.LISTED
 
 def save(changes: Changes, entry: Target, services: Sequence[Target]) -> None:
     """`services` are those of the file, and the application's other ones."""
-    with changes.at("target"):
+    with changes.locate_errors("target"):
         refuse_unless_editable(entry)
     test_list = proposals.list_of(entry)
-    with changes.at(""):
+    with changes.locate_errors(""):
         _save_settings(changes, test_list)
     before, _ = stored.tests_within(test_list, services)
     wanted = _save_questions(changes, test_list, services) if changes.file.questions else []
     for saved in changes.file.experiments:
-        with changes.at(saved.where):
+        with changes.locate_errors(saved.where):
             wanted.append(_save_experiment(changes, saved, test_list, services))
     for test in before:
         if test not in wanted:
             changes.remove("test", test.title, partial(editing.remove, test_list, [test], changes.by))
-    with changes.at("schedule"):
+    with changes.locate_errors("schedule"):
         _save_schedule(changes, test_list)
 
 
@@ -72,7 +72,7 @@ def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence
     """
     asked = tuple(sorted({each.question for each in changes.file.questions}))
     options = replace(test_list.options, also=asked, allow_data_loss=True)
-    with changes.at("tests"):
+    with changes.locate_errors("tests"):
         plan, involved, _ = planning.planned(test_list.entry, options, changes.by, rehearse=False)
     keys = {service.name: service.pk for service in services}
     with everything():
@@ -81,7 +81,7 @@ def _save_questions(changes: Changes, test_list: ListOfTests, services: Sequence
         listed = [proposals.place_of(row) for row in rows if row.state == LISTED]
         offered = [test.place for test in selection.tests_in(plan, plan.steps) if test.place.service in keys]
         places = changes.file.places([*listed, *(place for place in offered if not _replaces(place, listed))])
-        plan = selection.narrowed(plan, places)
+        plan = selection.narrow_plan(plan, places)
         steps = [replace(step, may_lose_data=False, risks_data_of=()) for step in plan.steps]
         known |= proposals.store_tests(test_list, plan, steps, involved, only_new=True)
     kills = {

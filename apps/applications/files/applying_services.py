@@ -64,7 +64,7 @@ class Services:
 
     def _save(self, given: Json) -> bool:
         """Returns whether all that the service depends on exists."""
-        with self._changes.at(self._places[given["name"]]):
+        with self._changes.locate_errors(self._places[given["name"]]):
             row = self.rows.get(given["name"])
             data = self._document_to_save(given, stored.service_document(row) if row else {})
             missing = set(data["depends_on"]) & (self._given.keys() - self.rows.keys())
@@ -103,7 +103,7 @@ class Services:
         if given["name"] == self._file.entry:
             data |= self._file.data.get("objectives") or {}
             if shared := self._file.data.get("connection"):
-                data["connection"] = _merged(data.get("connection"), shared)
+                data["connection"] = _merge_mappings(data.get("connection"), shared)
         data = anchored_document(Secrets(before, given["name"]).restore(data))
         has_urls = "://" in str(data.get("nodes"))
         named = {*data, *_ALWAYS_OF_FILE, *(["connection"] if has_urls else [])}
@@ -111,7 +111,7 @@ class Services:
         data = (stored.service_defaults() if self._changes.prune else kept) | data
         self._keep_arrows(data, before)
         if "host_login" in before.get("connection", ()):  # chaosboard turns it on for a new service
-            data["connection"] = _merged(
+            data["connection"] = _merge_mappings(
                 {"host_login": before["connection"]["host_login"]}, data.get("connection")
             )
         unnamed = [key for key, value in kept.items() if key != "connection" or set(value) != {"host_login"}]
@@ -160,7 +160,7 @@ class Services:
         known = stored.journeys_of(service)
         for name, (where, data) in listed.items():
             row = next((row for row in known if row.name == name), None)
-            with self._changes.at(where):
+            with self._changes.locate_errors(where):
                 self._save_journey(data, service, row, known.pop(row) if row else None)
         names = [*self.rows, *(row.name for row in self.lacking)]
         for row, document in known.items():
@@ -204,7 +204,7 @@ class Services:
                 with all_that_is_seen():
                     name = other.name if Target.objects.filter(pk=other.pk).exists() else "a service"
                 what = f"Node {node.name}" if node else "The entry address"
-                with self._changes.at(self._places[service.name]):
+                with self._changes.locate_errors(self._places[service.name]):
                     raise Refused(
                         f"{what} belongs to {name} in {other.environment}.",
                         f"Enter the addresses and drivers of {self._file.environment}.",
@@ -235,7 +235,7 @@ def _with_arrows_to_keep(data: Json, row: Target) -> Json:
     return data | {key: sorted({*data[key], *(other.name for other in kept[key])} - fixed) for key in ARROWS}
 
 
-def _merged(first: object, second: object) -> object:
+def _merge_mappings(first: object, second: object) -> object:
     """Returns the keys of both mappings. Where one is something else, it is returned so that saving refuses it."""
     first, second = first or {}, second or {}
     if isinstance(first, dict) and isinstance(second, dict):

@@ -35,7 +35,7 @@ class Changes:
     notes: list[str] = field(default_factory=list)
 
     @contextmanager
-    def at(self, where: str) -> Iterator[None]:
+    def locate_errors(self, where: str) -> Iterator[None]:
         """Gives the errors within their place and their line in the file."""
         try:
             yield
@@ -57,7 +57,7 @@ class Changes:
 
     def note_saved(self, kind: str, name: str, before: Json | None, after: Json) -> None:
         changed = difference(before, after).items() if before is not None else ()
-        details = [f"{key}: {_shown(old)} → {_shown(new)}" for key, (old, new) in changed]
+        details = [f"{key}: {_format_value(old)} → {_format_value(new)}" for key, (old, new) in changed]
         self.made.append(Change("add" if before is None else "change", kind, name, details))
 
     def remove(self, kind: str, name: str, remove: Callable[[], object]) -> None:
@@ -72,6 +72,6 @@ class Changes:
         self.notes.append(f"Not in the file, and kept without --prune: {what}.")
 
 
-def _shown(value: object) -> str:
+def _format_value(value: object) -> str:
     text = "–" if value in (None, "") else plain(value)
     return text if len(text) <= MAX_SHOWN else f"{text[: MAX_SHOWN - 1]}…"

@@ -47,7 +47,7 @@ def prepare(test_list: ListOfTests, by: By, chosen: Sequence[int] | None = None)
         keys |= {key for test in questions for key in (test.service_id, test.dependency_id)}
         agreed = {token for test in questions for token in test.agreed}
         plan = agreed_kills.limited(planned, agreed, AGREE).plan
-        plan = selection.narrowed(plan, list(map(proposals.place_of, questions)), steps, skipped)
+        plan = selection.narrow_plan(plan, list(map(proposals.place_of, questions)), steps, skipped)
         involved = [_with_experiments(service, tests) for service in _with_services(planned.involved, keys)]
         return Planned(plan, involved, planned.operator)
 

@@ -46,12 +46,12 @@ log = logging.getLogger(__name__)
 
 def tick() -> None:
     """Reads the waiting handovers in order, and removes each one that is stored or can't be."""
-    if not handover.waiting(state := state_directory()):
+    if not handover.list_unread_files(state := state_directory()):
         return
     if isinstance(lock := files.lock(state / handover.FOLDER / "lock", "tick"), str):
         return
     with closing(lock), everything():
-        for path in handover.waiting(state):
+        for path in handover.list_unread_files(state):
             try:
                 if not _store(Handover.from_dict(files.read(path))):
                     return

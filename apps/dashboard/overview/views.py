@@ -13,7 +13,7 @@ from apps.dashboard.models import OverviewShare, Period
 from apps.dashboard.overview import sharing
 from apps.dashboard.overview.content import Overview, period_of
 from apps.dashboard.overview.listed import public_view
-from apps.links import unlisted
+from apps.links import add_privacy_headers
 from apps.reports.services import take_back
 from apps.reports.views import throttled
 from apps.targets.models import Target
@@ -71,4 +71,4 @@ def shared(request: HttpRequest, token: str, form: str = "") -> HttpResponse:
     with seeing(link.sight):
         visible = tuple(Target.objects.values_list("pk", flat=True))  # no copy outlives a lost right
         key = hash((link.made_at, visible, form, form and str(_zone(request))))
-        return unlisted(throttled(request, f"shared-overview:{link.pk}:{key}", answer))
+        return add_privacy_headers(throttled(request, f"shared-overview:{link.pk}:{key}", answer))

@@ -14,7 +14,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from apps import deletions
 from apps.audit import versions
-from apps.links import unlisted
+from apps.links import add_privacy_headers
 from apps.monitors.heartbeats import calls, changes, states
 from apps.monitors.heartbeats.forms import HeartbeatForm
 from apps.monitors.models import Heartbeat
@@ -40,7 +40,7 @@ def call(request: HttpRequest, key: str, outcome: str = "") -> HttpResponse:
 
 def _answer(status: HTTPStatus, text: str = "") -> HttpResponse:
     """Returns one line of text, since it ends up in the output of a job."""
-    response = unlisted(HttpResponse(f"{text or status.phrase}\n", "text/plain", status=status))
+    response = add_privacy_headers(HttpResponse(f"{text or status.phrase}\n", "text/plain", status=status))
     response["Allow"] = ", ".join(METHODS)
     if status == HTTPStatus.TOO_MANY_REQUESTS:
         response["Retry-After"] = str(calls.BURST.seconds)

@@ -162,7 +162,7 @@ class _Job:
             before, stage = stage, (now["state"], now["steps_done"])
             if stage != before or now["state"] == now["run_state"] == "running":
                 worked_at = monotonic()
-            awaited = _awaited(now, idle := monotonic() - worked_at)
+            awaited = _describe_wait(now, idle := monotonic() - worked_at)
             if self._is_canceled:
                 self._stop(assessment, "the command was canceled")
             elif awaited and idle >= self._wait:
@@ -213,7 +213,7 @@ class _Job:
         self._last_line = line
 
 
-def _awaited(progress: Json, idle: float) -> str:
+def _describe_wait(progress: Json, idle: float) -> str:
     """Returns what an active assessment waits for, or "". It has run no test for `idle` seconds."""
     if progress["state"] == "asked":
         return "an approval"

@@ -50,6 +50,6 @@ def leave(state: Path, handover: Handover) -> None:
     files.write(state / FOLDER / f"{time.time_ns()}.json", handover.to_dict())
 
 
-def waiting(state: Path) -> list[Path]:
+def list_unread_files(state: Path) -> list[Path]:
     """Returns the files that the dashboard has yet to read, oldest first."""
     return sorted((state / FOLDER).glob("[0-9]*.json"))

@@ -82,7 +82,7 @@ def skipped_experiment(name: str, service: str, reason: str, remedy: str = "") -
     return NotTested(service, service, EXPERIMENT, reason, remedy, experiment=name)
 
 
-def narrowed(
+def narrow_plan(
     plan: Plan, places: Collection[Place], experiments: Sequence[Step] = (), skipped: Sequence[NotTested] = ()
 ) -> Plan:
     """Returns the plan of a list: the questions at these `places`, and then the saved `experiments`.

@@ -123,7 +123,7 @@ class Described:
         places = application.places(planned)
         places += [place for place in planned if place.question == TIPPING_POINT and place not in places]
         experiments = [selection.experiment_step(saved.experiment) for saved in application.experiments]
-        return selection.narrowed(plan, places, experiments)
+        return selection.narrow_plan(plan, places, experiments)
 
     def experiment(self, step: Step) -> Experiment:
         """With the services and abort conditions that the file has now, also for a step that was planned earlier."""

@@ -73,11 +73,11 @@ def test_an_assessment_appears_with_its_runs_and_findings_and_grows_when_it_is_r
     write_run(state, first)
     other = factories.run(factories.experiment(Target.objects.get(name="shop")), state="running")
     leave(state, replace(given, steps={first: KILLS[first]}))
-    assert (Run.objects.count(), len(handover.waiting(state))) == (1, 1)
+    assert (Run.objects.count(), len(handover.list_unread_files(state))) == (1, 1)
     Run.objects.filter(pk=other.pk).update(state="done")
     from_terminal.tick()
     assessment = Assessment.objects.get()
-    assert (assessment.state, assessment.steps_done, handover.waiting(state)) == ("stopped", 1, [])
+    assert (assessment.state, assessment.steps_done, handover.list_unread_files(state)) == ("stopped", 1, [])
 
     write_run(state, second)
     leave(state, replace(given, steps=KILLS, is_done=True))
@@ -106,7 +106,11 @@ def test_it_stays_in_the_terminal_unless_one_team_has_all_its_services(
     leave(state, given)
     files.write(state / handover.FOLDER / "1.json", {"plan": "of a later release"})
     from_terminal.tick()
-    assert (Assessment.objects.count(), Target.objects.count(), handover.waiting(state)) == (0, 2, [])
+    assert (Assessment.objects.count(), Target.objects.count(), handover.list_unread_files(state)) == (
+        0,
+        2,
+        [],
+    )
 
 
 def test_an_exported_experiment_runs_in_the_dashboard_unless_it_was_edited(

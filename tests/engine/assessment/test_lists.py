@@ -34,7 +34,7 @@ def saved(name):
 
 
 def listed(*places, experiments=("sale", "night")):
-    return selection.narrowed(shop_plan(), places, [saved(name) for name in experiments])
+    return selection.narrow_plan(shop_plan(), places, [saved(name) for name in experiments])
 
 
 def drive(plan, given=None, changes=None):

@@ -196,7 +196,9 @@ def test_the_tests_of_a_file_are_its_plan(
     assert "not finished" not in capsys.readouterr().err  # its abort condition ends only its own run
     assert [(each.name, [len(s.journeys) for s in each.targets]) for each in ran] == [("sim pauses", [1, 0])]
     assert "sim pauses" in (folder / "out.xml").read_text()
-    (left,) = (handover.Handover.from_dict(json.loads(f.read_text())) for f in handover.waiting(folder))
+    (left,) = (
+        handover.Handover.from_dict(json.loads(f.read_text())) for f in handover.list_unread_files(folder)
+    )
     assert (left.origin.version, left.is_done, list(left.steps)) == ("1.4.2", True, ["cli-1"])
 
 
