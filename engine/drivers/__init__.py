@@ -136,8 +136,19 @@ def find(target: Target) -> Target:
         raise Refused("The selector matches nothing.", "Start the service, or change the selector.")
     if not target.nodes and (why := selector.why_incomplete(found)):
         raise Refused(why, "Start the service, or change the selector.")
-    nodes = found or tuple(node.gone() for node in target.nodes)
+    nodes = _with_known_places(found, target.nodes) or tuple(node.gone() for node in target.nodes)
     return replace(target, nodes=nodes, kind=kind, selector={next(iter(target.selector)): dump(selector)})
+
+
+def _with_known_places(found: tuple[Node, ...], known: tuple[Node, ...]) -> tuple[Node, ...]:
+    """A node keeps the zone and the host that its selector can't read, unless it has moved to another host."""
+    before = {node.name: node for node in known}
+    return tuple(
+        replace(node, zone=node.zone or old.zone, machine=old.machine)
+        if (old := before.get(node.name)) and node.machine in ("", old.machine)
+        else node
+        for node in found
+    )
 
 
 def _with_addresses(found: tuple[Node, ...], selector: Selector) -> tuple[Node, ...]:

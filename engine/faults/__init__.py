@@ -53,7 +53,10 @@ class Fault(ABC):
     nodes: list[str] = param(
         ["one"],
         unit="names",
-        help="Nodes to target: leader, followers, one, minority, majority, all, a number, a percentage, tag:NAME or node names.",
+        help=(
+            "Nodes to target: leader, followers, one, minority, majority, all, a number, a percentage, "
+            "tag:NAME, zone:NAME, host:NAME or node names."
+        ),
     )
 
     title: ClassVar[str] = ""  # on pages; by default its name with spaces and a capital letter

@@ -13,6 +13,7 @@ from engine.parameters import build, dump
 from engine.target._from_document import MAX_LOG_FILES as MAX_LOG_FILES
 from engine.target._from_document import NODE_KEYS as NODE_KEYS
 from engine.target._from_document import expand_urls as expand_urls
+from engine.target._from_document import is_place_name as is_place_name
 from engine.target._from_document import map_commands as map_commands
 from engine.target._from_document import (
     names_one_driver,

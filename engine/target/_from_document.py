@@ -14,7 +14,8 @@ from engine.target._nodes import UDP, WORKER, Node, split_address
 from engine.target.connection import read_url
 from engine.target.entry import split_entry
 
-NODE_KEYS = ("name", "address", "upstream", "driver", "tags", "aliases")
+NODE_KEYS = ("name", "address", "upstream", "driver", "tags", "zone", "host", "aliases")
+MAX_PLACE_NAME = 253  # characters, as for a name in DNS
 MAX_LOG_FILES = 20  # that are read for one node
 
 
@@ -126,7 +127,9 @@ def read_node(data: object, default_driver: object, kind: str, where: str) -> No
         driver = {}
     tags = data.get("tags") or []
     if not isinstance(tags, list | tuple) or not all(_is_tag(tag) for tag in tags):
-        problems.append(Problem(f"{where}.tags", "must be a list of words, as in [zone-a, fast-disk]"))
+        problems.append(Problem(f"{where}.tags", "must be a list of words, as in [canary, fast-disk]"))
+    zone = _read_place(data.get("zone"), f"{where}.zone", "eu-west-1a", problems)
+    machine = _read_place(data.get("host"), f"{where}.host", "db-1", problems)
     aliases = data.get("aliases") or []
     if not isinstance(aliases, list | tuple) or not all(isinstance(alias, str) for alias in aliases):
         problems.append(Problem(f"{where}.aliases", "must be a list of addresses, as in ['cache:6379']"))
@@ -142,7 +145,24 @@ def read_node(data: object, default_driver: object, kind: str, where: str) -> No
         control_params=sealed_driver(control, params or {}),
         tags=tuple(tags),
         aliases=tuple(aliases),
+        zone=zone,
+        machine=machine,
     )
+
+
+def _read_place(value: object, where: str, example: str, problems: list[Problem]) -> str:
+    """Returns the name of a zone or a host, which YAML may have read as a number."""
+    if value is None or value == "":
+        return ""
+    if type(value) not in (str, int) or not is_place_name(str(value)):
+        why = f"Enter one word of at most {MAX_PLACE_NAME} characters, such as {example}."
+        problems.append(Problem(where, why))
+    return str(value)
+
+
+def is_place_name(name: str) -> bool:
+    """Returns whether a zone or a host can have this name, which must fit into a selection of nodes."""
+    return _is_tag(name) and name.isprintable() and len(name) <= MAX_PLACE_NAME
 
 
 def sealed_driver(driver: str, params: Mapping[str, object]) -> Json:

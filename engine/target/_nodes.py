@@ -21,6 +21,8 @@ class NodeOptions(TypedDict, total=False):
     upstream: str
     driver: dict[str, Json]  # the name of one driver, with its parameters
     tags: list[str]
+    zone: str
+    host: str
     aliases: list[str]
     kind: str  # of its service, as is the connection; in undo records and messages
     connection: Json | None
@@ -40,8 +42,9 @@ class Node:
     Where `upstream` is given ("host:port", for UDP "udp://host:port"), chaosboard's link proxy listens on
     `address` and forwards to `upstream`, so that the link can be delayed or cut. `control` is the name of a driver
     and `control_params` its parameters; without a driver the node can be probed, and its traffic delayed. `tags`
-    group nodes, as by zone; `aliases` are further addresses by which other nodes know it; `kind` and `connection` are
+    group nodes; `aliases` are further addresses by which other nodes know it; `kind` and `connection` are
     those of the service. `quotable` is False under its `logs: false`: no text of the node may be kept.
+    `machine` is the key `host` of its document, which `runs_on` completes. The property `host` is part of the address.
     """
 
     name: str
@@ -56,6 +59,18 @@ class Node:
     quotable: bool = field(default=True, compare=False)
     # On the remote end of a driver: what chaosboard's own host has asked the store, since only that host can log in.
     _answers: Json | None = field(default=None, compare=False, repr=False)
+    zone: str = ""
+    machine: str = ""
+
+    @property
+    def runs_on(self) -> str:
+        """The name of its host: the one that is set, or else the SSH host or the agent. It is "" if unknown."""
+        params = self.control_params
+        if self.machine or self.control not in ("ssh", "agent", "kubernetes"):
+            return self.machine
+        name = str(params.get("agent" if self.control == "kubernetes" else "host") or "")
+        has_own_port = self.control == "ssh" and str(params.get("port") or 22) != "22"
+        return f"{name}:{params['port']}" if has_own_port else name
 
     @property
     def portless(self) -> bool:
@@ -109,6 +124,10 @@ class Node:
             result["driver"] = {self.control: self.control_params}
         if self.tags:
             result["tags"] = list(self.tags)
+        if self.zone:
+            result["zone"] = self.zone
+        if self.machine:
+            result["host"] = self.machine
         if self.aliases:
             result["aliases"] = list(self.aliases)
         return result

@@ -1,7 +1,8 @@
 """The blast radius: which nodes a fault hits, resolved at the moment of injection.
 
 It is written as one or more words: leader, followers, one-follower, one, minority, majority, all; a number (`2`);
-a share (`50%`); a random number up to a share (`<=50%`); a tag (`tag:zone-a`); names of nodes.
+a share (`50%`); a random number up to a share (`<=50%`); a tag (`tag:canary`); a zone (`zone:a`);
+a host (`host:db-1`); names of nodes.
 
 Three selections leave nothing to chance: `follower:arbiter` is the first follower of that kind, `follower:2` is the
 second follower in the order of the kinds, and `quorum` is a majority that includes the leader and most voters.
@@ -22,6 +23,7 @@ from engine.formats import units
 from engine.records.causes import Cause, Reason
 from engine.target import Node, Target
 from engine.target.followers import Follower, FollowerKind, in_order, quorum
+from engine.target.places import places_of, read_place
 
 UP_TO = "<="
 TAG = "tag:"
@@ -65,6 +67,8 @@ def _in_words(word: str, names: list[str]) -> str:
         return f"up to {word.removeprefix(UP_TO)} of the nodes"
     if word.startswith(TAG):
         return f"the nodes tagged {word.removeprefix(TAG)}"
+    if place := read_place(word):
+        return f"the nodes of {place}"
     if most_beside_leader([word]):
         return "the nodes on the leader's host"
     if word.startswith(FOLLOWER):
@@ -144,6 +148,8 @@ def resolve(
 
 def _hits_no_node(wanted: Sequence[str], target: Target) -> Refused:
     remedy = "A minority needs at least 3 nodes." if "minority" in wanted else ""
+    if place := next(filter(None, map(read_place, wanted)), None):
+        remedy = place.refusal_for([target]).remedy
     return Refused(f"The selection “{' '.join(wanted)}” matches no node of {target.name}.", remedy)
 
 
@@ -167,9 +173,8 @@ def _resolve_word(
         return names[:most]
     if duty_title(word, target):
         return names[:1]
-    if word.startswith(TAG):
-        tag = word.removeprefix(TAG)
-        return [node.name for node in target.nodes if tag in node.tags]
+    if names_group(word):
+        return [node.name for node in target.nodes if word in _words_for(node)]
     return _draw(_count(word, target, dice), names, dice, busy)
 
 
@@ -198,7 +203,8 @@ def _count(word: str, target: Target, dice: random.Random) -> int:
     share = word.removeprefix(UP_TO)
     if not share.endswith("%"):
         duties = (f"{name}:{duty.example}" for name, duty in kinds.of(target.kind).duties.items())
-        known = ", ".join((*WORDS, "2", "50%", "<=50%", "tag:…", *duties, *(n.name for n in target.nodes)))
+        forms = ("2", "50%", "<=50%", "tag:…", "zone:…", "host:…")
+        known = ", ".join((*WORDS, *forms, *duties, *(n.name for n in target.nodes)))
         raise Refused(f"There is no node called {word!r}.", f"Choose from: {known}.")
     try:
         count = math.floor(min(1.0, units.parse(share, "share")) * total)
@@ -207,17 +213,24 @@ def _count(word: str, target: Target, dice: random.Random) -> int:
     return dice.randint(min(1, count), count) if word.startswith(UP_TO) else count
 
 
+def names_group(word: str) -> bool:
+    """Returns whether the word selects the nodes of a tag, a zone or a host."""
+    return word.startswith(TAG) or read_place(word) is not None
+
+
+def _words_for(node: Node) -> set[str]:
+    """Returns the words that select the node by its name, its tags, its zone and its host."""
+    return {node.name, *(f"{TAG}{tag}" for tag in node.tags), *(place.word for place in places_of(node))}
+
+
 def named(wanted: Sequence[str], target: Target) -> set[str]:
     """The names of the nodes that are certain to be hit."""
-    words = set(wanted)
-    return {n.name for n in target.nodes if words & {"all", n.name, *(f"{TAG}{tag}" for tag in n.tags)}}
+    return {n.name for n in target.nodes if "all" in wanted or not _words_for(n).isdisjoint(wanted)}
 
 
 def eligible(wanted: Sequence[str], target: Target) -> list[Node]:
-    """The nodes that may be hit: those that are named, or whose tags are, else all."""
-    words = set(wanted)
-    nodes = [n for n in target.nodes if n.name in words or words & {f"{TAG}{tag}" for tag in n.tags}]
-    return nodes or list(target.nodes)
+    """The nodes that may be hit: those that are named, or whose tags, zones or hosts are, else all."""
+    return [n for n in target.nodes if not _words_for(n).isdisjoint(wanted)] or list(target.nodes)
 
 
 def why_not_at_once(count: int, target: Target) -> str:

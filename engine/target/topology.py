@@ -17,7 +17,7 @@ from typing import Any
 
 from engine.errors import Refused, suggest
 from engine.formats.text import count, join
-from engine.target import Target, blast_radius
+from engine.target import Target, blast_radius, places
 
 CLIENTS = "clients"  # the pseudo node from which the service is used
 BY_HAND = "links"
@@ -113,7 +113,7 @@ class Topology:
         if self.kind in ("halves", "minority", "majorities-ring", "bridge"):
             return len(target.nodes) > 2 or bool(self.whom)
         names = {CLIENTS, REST, "leader", "followers", "all", *(node.name for node in target.nodes)}
-        certain = all(w in names or w.startswith(blast_radius.TAG) for w in self.words)
+        certain = all(w in names or blast_radius.names_group(w) for w in self.words)
         return not certain or (self.kind in ("one-alone", "one-way") and not self.whom)
 
     def line(self) -> str:
@@ -186,10 +186,13 @@ class _Nodes:
         return [name for name in self.names if name not in group]
 
     def tagged(self, tag: str) -> list[str]:
+        """Returns the nodes that have this tag, or whose zone has this name."""
+        if places.read_place(tag):
+            return self.group([tag])
         tag = tag.removeprefix(blast_radius.TAG)
-        names = [node.name for node in self.target.nodes if tag in node.tags]
+        names = [node.name for node in self.target.nodes if tag in (*node.tags, node.zone)]
         if not names:
-            known = sorted({tag for node in self.target.nodes for tag in node.tags})
+            known = sorted({tag for node in self.target.nodes for tag in (*node.tags, node.zone) if tag})
             remedy = f"Choose from: {', '.join(known)}." if known else "Give its nodes tags, such as zone-a."
             raise Refused(f"No node of {self.target.name} is tagged {tag}.", remedy)
         return names

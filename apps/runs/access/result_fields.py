@@ -174,5 +174,7 @@ TABLE: Table = {
         "environment max_down depends_on optional entry name kind nodes stateless",
         signed_in="connection selector journeys logs",
     ),
-    target.NodeDocument: Fields("kind name address", signed_in="connection driver upstream aliases tags"),
+    target.NodeDocument: Fields(
+        "kind name address", signed_in="connection driver upstream aliases tags zone host"
+    ),
 }

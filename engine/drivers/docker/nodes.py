@@ -12,7 +12,7 @@ from engine.drivers.docker.reach import Reach
 from engine.formats.json_object import Json
 from engine.formats.text import in_order, join
 from engine.parameters import param
-from engine.target import Node, nowhere
+from engine.target import Node, is_place_name, nowhere
 
 PROJECT = "com.docker.compose.project"
 SERVICE = "com.docker.compose.service"
@@ -42,7 +42,7 @@ class Containers(Selector):
         containers.refuse_ssh(self.base_url)
 
     def nodes(self, known: Sequence[Node]) -> tuple[Node, ...]:
-        """The tags of a node are its compose service and its zone, by a label `zone` or `…/zone`."""
+        """A label `zone` or `…/zone` gives the zone of a node. Its tags are its compose service and that zone."""
         url = addresses.Engine(self.context, self.base_url).url()
         labels = [f"{key}={value}" for key, value in self.labels.items()]
         if self.project:
@@ -86,6 +86,7 @@ class Containers(Selector):
             control="docker",
             control_params={key: value for key, value in driver.items() if value},
             tags=tuple(dict.fromkeys(tags)),
+            zone=next(filter(is_place_name, zones), ""),
             aliases=(*hosts[1:], *(f"{name}:{self.port}" for name in names)) if hosts else (),
         )
 

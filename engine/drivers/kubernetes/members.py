@@ -143,6 +143,8 @@ class Pods(Selector):
             control_params={**driver, **{key: value for key, value in reached.items() if value}},
             tags=(zone,) if zone else (),
             aliases=self._dns_names(pod),
+            zone=zone,
+            machine=machine,
         )
 
     def _dns_names(self, pod: Object) -> tuple[str, ...]:
