@@ -24,6 +24,14 @@ def give(assessment: Assessment) -> None:
     assessment.approved_until = timezone.now() + approvals.LIFETIME
 
 
+def approver(assessment: Assessment) -> str:
+    """Returns the user whose approval covers the runs that start now, or "" if they need none."""
+    if not assessment.target.environment.confirmation:
+        return ""
+    given = Approval.objects.filter(pk=assessment.approval_id, state=Approval.State.GIVEN)
+    return str(given.values_list("decided_by", flat=True).first() or "")
+
+
 def scope(assessment: Assessment) -> str:
     """Returns what an approval of the plan would cover now."""
     covered: str = approvals.scope(assessment.target.environment, _keys_with_faults(assessment))
@@ -44,7 +52,8 @@ def confirm(assessment: Assessment, typed: str) -> None:
     if environment.typed and typed.strip() == environment.name:
         give(assessment)
         asked = Approval.objects.filter(pk=assessment.approval_id, state=Approval.State.ASKED)
-        asked.update(state=Approval.State.GIVEN, decided_by=assessment.by, decided_at=timezone.now())
+        if not asked.update(state=Approval.State.GIVEN, decided_by=assessment.by, decided_at=timezone.now()):
+            assessment.approval = None  # an earlier one does not cover the runs that follow
 
 
 def ask(assessment: Assessment) -> None:

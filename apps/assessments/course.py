@@ -21,7 +21,7 @@ from apps.assessments.steps import experiments, renamed
 from apps.audit.origin import acting
 from apps.experiments import following
 from apps.experiments.models import Experiment, ExperimentVersion
-from apps.runs.models import LIST_RUN, Halt, Run, assessment_behind
+from apps.runs.models import LIST_RUN, Halt, Run, assessment_behind, schedule_of
 from apps.runs.services import request_run
 from apps.runs.workers import turns
 from engine import state as files
@@ -218,6 +218,8 @@ def _start_step(assessment: Assessment, step: Step) -> None:
             assessed=True,
             operator=assessment.operator,
             asked_at=assessment.since,
+            approved_by=consent.approver(assessment),
+            assessment_schedule=None if assessment.resumed_by else schedule_of(assessment.trigger),
         )
     Attempt.objects.create(assessment=assessment, run=run, step=step.key)
     if step.questions and assessment.restart:

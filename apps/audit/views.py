@@ -13,7 +13,19 @@ from apps.audit.models import Entry
 from apps.rows import in_batches
 from apps.spreadsheet import download
 
-COLUMNS = ("time", "user", "address", "through", "action", "type", "name", "value", "before", "after")
+COLUMNS = (
+    "time",
+    "user",
+    "address",
+    "through",
+    "action",
+    "type",
+    "name",
+    "value",
+    "before",
+    "after",
+    "action_text",
+)
 SEARCHED = ("by", "address", "through", "name")
 FILTERS = ("action", "since", "until")
 
@@ -68,5 +80,7 @@ def rows(found: QuerySet[Entry]) -> Iterator[Iterable[Any]]:
             entry.kind,
             entry.name,
         )
+        action_text = entry.get_action_display()
         for value, (before, after) in entry.changes.items() or [("", ("", ""))]:
-            yield (*facts, value, *("" if side is None else plain(side) for side in (before, after)))
+            sides = ("" if side is None else plain(side) for side in (before, after))
+            yield (*facts, value, *sides, action_text)

@@ -276,6 +276,7 @@ def context(run: Run, *, with_notes: bool = False) -> dict[str, object]:
         "violations": violations,
         "people_events": people_events,
         "notes": [note for note in run.report_notes.all() if note.kind == "decision"],
+        "figures": figures.with_origin(result, run.origin),
         **_table_context(result),
         **_chart_context(run, result, plan, shown_events),
         **_comparison_context(run, result),
@@ -297,7 +298,6 @@ def _table_context(result: Result) -> dict[str, object]:
         ],
         "found_later": max((e.found_later for j in result.journeys for e in j.effects), default=0),
         "unlisted_marks": journeys.unlisted_marks(result),
-        "figures": figures.figures(result),
         "collected": _evidence.evidence(result),
     }
 

@@ -1,7 +1,7 @@
 """Every value of a result as a row, for exports and *All metrics*. The engine words the key figures. Pure."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from itertools import product
 
 from apps.reports.spread import spread
@@ -16,6 +16,7 @@ from apps.reports.templatetags.figures import (
     percent,
     seconds,
 )
+from apps.runs.models import Origin
 from engine.formats.text import shown
 from engine.judge.result import Fault, Load, Operations, PhaseFigures, Recovery, Result
 from engine.judge.result_parts.call_result import CallsUnderFault
@@ -72,8 +73,15 @@ def figures(result: Result) -> list[Figure]:
     ]
 
 
-def as_dicts(result: Result) -> list[dict[str, object]]:
-    return [asdict(figure) for figure in figures(result)]
+def with_origin(result: Result, origin: Origin) -> list[Figure]:
+    """Returns the figures of a result, and then who and what started its run."""
+    schedule = f"Schedule {origin.schedule}" if origin.schedule else "No"
+    return [
+        *figures(result),
+        Figure("requested_by", "Requester", origin.requested_by or None, origin.requested_by or NOTHING),
+        Figure("approved_by", "Approver", origin.approved_by or None, origin.approved_by or NOTHING),
+        Figure("schedule", "Started by a schedule", origin.schedule, schedule),
+    ]
 
 
 def _name(key: str) -> str:

@@ -1,5 +1,6 @@
 from collections.abc import Collection
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -46,6 +47,19 @@ def assessment_of(trigger: str) -> int | None:
 def assessment_behind(trigger: str) -> int | None:
     """Returns the assessment that has started a run, as one of its steps or as a saved experiment of its list."""
     return int(trigger.removeprefix(LIST_RUN)) if trigger.startswith(LIST_RUN) else assessment_of(trigger)
+
+
+def schedule_of(trigger: str) -> int | None:
+    return int(trigger.removeprefix(SCHEDULE)) if trigger.startswith(SCHEDULE) else None
+
+
+@dataclass(frozen=True)
+class Origin:
+    """Who requested and approved a run, and the number of the schedule that started it."""
+
+    requested_by: str
+    approved_by: str
+    schedule: int | None
 
 
 def service_keys(target_id: int, version_id: int) -> list[int]:
@@ -108,7 +122,11 @@ class Run(models.Model):
     approved_as = models.CharField(
         max_length=120, blank=True, default="", db_default="", help_text="see approvals.scope"
     )
+    approved_by = models.CharField(
+        max_length=150, blank=True, default="", db_default="", help_text="the run, or its assessment"
+    )
     trigger = models.CharField(max_length=100, default="hand")
+    assessment_schedule = models.BigIntegerField(null=True, help_text="that started its assessment")
     created_at = models.DateTimeField(default=timezone.now)
     enqueued_at = models.DateTimeField(null=True)
     started_at = models.DateTimeField(null=True)
@@ -187,13 +205,16 @@ class Run(models.Model):
             return None
         return self.slots.values_list("fire_time", flat=True).first()
 
-    @cached_property
+    @property
+    def origin(self) -> Origin:
+        """It needs no query, and outlives the users, the approval, the schedule and the assessment."""
+        schedule = self.assessment_schedule or schedule_of(self.trigger)
+        return Origin(self.requested_by, self.approved_by, schedule)
+
+    @property
     def is_scheduled(self) -> bool:
-        """Whether a schedule has started it, also as a saved experiment of a list that no user has resumed."""
-        if not self.trigger.startswith(LIST_RUN):
-            return self.trigger.startswith(SCHEDULE)
-        unattended = Q(attempt__assessment__trigger__startswith=SCHEDULE, attempt__assessment__resumed_by="")
-        return Run._base_manager.filter(unattended, pk=self.pk).exists()
+        """Whether a schedule has started it, also through an assessment that no user had resumed."""
+        return self.origin.schedule is not None
 
     @property
     def shown_trigger(self) -> str:

@@ -64,6 +64,8 @@ def request_run(
     assessed: bool = False,
     operator: str | None = None,
     asked_at: datetime | None = None,
+    approved_by: str = "",
+    assessment_schedule: int | None = None,
 ) -> Run:
     """Queues a run of the experiment's newest version. A worker begins the run when its applications are free.
 
@@ -111,7 +113,9 @@ def request_run(
             requested_by=by,
             operator=operator,
             approved_as=covers,
+            approved_by=approved_by,
             trigger=trigger,
+            assessment_schedule=assessment_schedule,
             target_version=target_version,
         )
         metrics.label_faults(run, definition)
@@ -154,14 +158,14 @@ def approve(approval: Approval, by: str, typed: str = "") -> Run | None:
     """
     approvals.check(approval, by, typed)
     approvals.decide(approval, Approval.State.GIVEN, by)
-    run = None if approval.assessment_id else _request_approved_run(approval)
+    run = None if approval.assessment_id else _request_approved_run(approval, by)
     reason = f"Approved by {by}."
     # A slot is one due time of a schedule. Those that waited for this approval now count as started.
     approval.slots.update(state="started", run=run, reason=reason)  # type: ignore[attr-defined]  # of schedules
     return run
 
 
-def _request_approved_run(approval: Approval) -> Run:
+def _request_approved_run(approval: Approval, approved_by: str) -> Run:
     """Queues the approved run in the name of the user who asked for the approval."""
     with acting(approval.requested_by, f"approval {approval.pk}"):
         run = request_run(
@@ -171,6 +175,7 @@ def _request_approved_run(approval: Approval) -> Run:
             target_version=approval.target_version,
             approval=approval,
             operator=approval.operator or None,
+            approved_by=approved_by,
         )
     Approval.objects.filter(pk=approval.pk).update(run=run)
     return run

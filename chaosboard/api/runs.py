@@ -61,6 +61,8 @@ class RunSummary(Schema):
     headline: str
     trigger: str
     requested_by: str
+    approved_by: str = Field(description="Who approved the run or its assessment. Empty without an approval.")
+    schedule: int | None = Field(alias="origin.schedule", description="The schedule that started it.")
     created_at: datetime
     started_at: datetime | None
     finished_at: datetime | None

@@ -11,14 +11,17 @@ from apps.accounts.visibility import as_this_request
 from apps.runs import results
 from apps.runs.models import Run
 from apps.runs.pages import filters
+from apps.runs.templatetags.impact import impact_words
 from apps.spreadsheet import download
+from engine.formats.text import shown
 
 FIGURES = ("detect", "recover", "recover_healed", "uncertainty", "availability", "readings")
 COLUMNS = (
     "run", "experiment", "version", "service", "target_version", "state", "verdict", "ending", "headline",
     "requested_by", "trigger", "created_at", "started_at", "finished_at", "time_to_detect",
     "time_to_recover_from_injected", "time_to_recover_from_healed", "uncertainty", "availability", "readings",
-    "tags", "impact",
+    "tags", "impact", "approved_by", "schedule", "state_text", "verdict_text", "ending_text", "trigger_text",
+    "impact_text",
 )  # fmt: skip
 BATCH = 500  # runs that are read at once
 MAX_NAMED = 1000  # runs that a query may name one by one
@@ -72,4 +75,8 @@ def row(run: Run) -> list[Any]:
         *(getattr(figures, name, None) for name in FIGURES),
         " ".join(run.tags),  # type: ignore[attr-defined]  # set by the review
         run.impact,
+        run.origin.approved_by,
+        run.origin.schedule,
+        *map(shown, (run.state, run.verdict, run.ending, run.shown_trigger)),
+        impact_words(run.verdict, run.impact, run.impact_basis) if run.impact else "",
     ]

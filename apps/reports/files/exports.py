@@ -3,7 +3,7 @@
 import io
 import json
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 
 from apps.reports import contents, figures, journeys
 from apps.reports.files import _pdf_summary, junit, pdf
@@ -18,7 +18,8 @@ OF_CALLS = ("calls", "per_pass", "wait", "gave_up")
 def as_json(run: Run) -> str:
     """The result, with every figure as a value and as the page shows it."""
     result = contents.report(run)
-    data = {**result.to_dict(), "run": run.pk, "figures": figures.as_dicts(result)}
+    rows = [asdict(figure) for figure in figures.with_origin(result, run.origin)]
+    data = {**result.to_dict(), "run": run.pk, **asdict(run.origin), "figures": rows}
     return json.dumps(data, indent=1, ensure_ascii=False)
 
 
@@ -30,7 +31,7 @@ def as_csv(run: Run) -> str:
     out, result = io.StringIO(), contents.report(run)
     sheet = Sheet(out)
     sheet.row(["run", "key", "name", "value", "text"])
-    for figure in figures.figures(result):
+    for figure in figures.with_origin(result, run.origin):
         value = json.dumps(figure.value) if isinstance(figure.value, bool) else figure.value
         sheet.row([run.pk, figure.key, figure.name, value, figure.text])
     for row in journeys.marks(result):

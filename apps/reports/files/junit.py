@@ -34,7 +34,7 @@ def as_xml(run: Run, result: Result) -> str:
     if result.started_at:
         suite.set("timestamp", result.started_at[:19])
     properties = xml.SubElement(suite, "properties")
-    for figure in figures.figures(result):
+    for figure in figures.with_origin(result, run.origin):
         value = "" if figure.value is None else str(figure.value)
         xml.SubElement(properties, "property", {"name": figure.key, "value": _text(value)})
     for row in rows:

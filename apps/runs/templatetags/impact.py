@@ -14,7 +14,15 @@ def impact_pill(verdict: str, impact: str | None, basis: str = "") -> str:
     if not impact:
         return ""
     tone = {"unaffected": "ok", "slower": "warn"}.get(impact, "bad" if verdict == "violated" else "warn")
-    words = impact_label(impact, basis)
-    if impact == "unaffected" and (verdict == "violated" or basis == WRONG_DATA):  # data may still be lost
-        tone, words = "unknown", impact_label(impact, WRONG_DATA)
+    if _may_have_lost_data(verdict, impact, basis):
+        tone = "unknown"
+    words = impact_words(verdict, impact, basis)
     return format_html('<span class="pill {}" data-impact="{}">{}</span>', tone, impact, words)
+
+
+def impact_words(verdict: str, impact: str, basis: str) -> str:
+    return impact_label(impact, WRONG_DATA if _may_have_lost_data(verdict, impact, basis) else basis)
+
+
+def _may_have_lost_data(verdict: str, impact: str, basis: str) -> bool:
+    return impact == "unaffected" and (verdict == "violated" or basis == WRONG_DATA)
