@@ -17,7 +17,7 @@ TABLE: Table = {
     ),
     result.ResultOfTest: Fields(
         "service dependency question title verdict run findings is_answered recovery_time has_recovered lost "
-        "written",
+        "written lost_for needed_rollback",
         signed_in="text link",
     ),
     result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),

@@ -157,7 +157,7 @@ class _Scope:
             row.name: row.environment.max_duration for row in rows if row.environment.max_duration
         }
         is_store = of_store.is_store(services[self._entry.name])
-        max_lost_writes = objectives.of_service(self._entry).lost_writes if is_store else 0
+        max_lost_writes = objectives.of_service(self._entry).max_lost_writes if is_store else 0
 
         def allow(document: Json) -> None:
             self._refuse_forbidden_step(document)

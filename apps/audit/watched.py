@@ -90,7 +90,7 @@ WATCHED = (
         "targets.Target", "service",
         ("name", "kind", "environment", "description", "connection", "selector", "look_every", "incident_checks",
          "incident_nodes", "certificate_days", "dashboard", "team", "paused", "maintenance_until", "optional",
-         "entry", "collects_logs", "log_files", "max_downtime", "max_lost_writes", "max_lag", "stateless"),
+         "entry", "collects_logs", "log_files", "rto", "rpo", "max_lost_writes", "max_lag", "stateless"),
         ("depends_on",), beside_form=("paused", "maintenance_until"),
     ),
     Watched("targets.Node", "node", ("name", "address", "upstream", "control", "control_params", "tags", "aliases"),

@@ -18,6 +18,7 @@ from apps.targets.uses import Uses
 from engine import kinds, probes
 from engine.drivers import selectors
 from engine.errors import BadInput, EngineError
+from engine.experiment import objectives
 from engine.formats import units
 from engine.formats.json_object import Json
 from engine.parameters import dump
@@ -75,7 +76,28 @@ def entry_field(initial: str = "") -> forms.CharField:
     )
 
 
-class TargetForm(ConnectionSections):
+class ObjectivesForm(forms.Form):
+    rto = forms.CharField(
+        required=False,
+        label="Recovery time (RTO)",
+        help_text="How long users may get errors, or accepted work may be late, such as 60s.",
+        widget=forms.TextInput(attrs={"autocomplete": "off"}),
+    )
+    rpo = forms.CharField(
+        required=False,
+        label="Data loss (RPO)",
+        help_text="How much time may lie between the first lost write and the last, such as 5m.",
+        widget=forms.TextInput(attrs={"autocomplete": "off"}),
+    )
+    max_lost_writes = forms.CharField(
+        required=False,
+        label="Max lost writes",
+        help_text="How many writes a failure may lose. Without this or an RPO, any loss fails.",
+        widget=forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"}),
+    )
+
+
+class TargetForm(ObjectivesForm, ConnectionSections):
     name = forms.CharField(
         required=False,
         label="Service name",
@@ -136,18 +158,6 @@ class TargetForm(ConnectionSections):
         label="Max replica lag",
         help_text="An incident opens if a replica stays behind its leader for longer.",
         widget=forms.TextInput(attrs={"placeholder": "30s", "autocomplete": "off"}),
-    )
-    max_downtime = forms.CharField(
-        required=False,
-        label="Max downtime",
-        help_text="How long users of the application may get errors after a failure, such as 30s.",
-        widget=forms.TextInput(attrs={"autocomplete": "off"}),
-    )
-    max_lost_writes = forms.CharField(
-        required=False,
-        label="Max lost writes",
-        help_text="How many acknowledged writes a failure may lose, such as 0.",
-        widget=forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"}),
     )
     dashboard = forms.CharField(
         required=False,
@@ -290,9 +300,7 @@ class TargetForm(ConnectionSections):
             "depends_on": self.cleaned_data.get("depends_on", []),
             "optional": self.cleaned_data.get("optional", []),
             **{name: self._entered_or_default(name) for name in _WITH_DEFAULTS},
-            **{
-                key: self.cleaned_data[key] for key in ("max_downtime", "max_lost_writes") if key in self.data
-            },
+            **{key: self.cleaned_data[key] for key in objectives.KINDS if key in self.data},
             "dashboard": self.cleaned_data["dashboard"],
             "stateless": None if self._keeps_stateless() else self.cleaned_data["stateless"],
             **(
@@ -341,8 +349,7 @@ def _initial(instance: Target | None) -> dict[str, object]:
         "incident_nodes": instance.incident_nodes,
         "certificate_days": instance.certificate_days,
         "max_lag": units.show(instance.max_lag, "duration"),
-        "max_downtime": instance.max_downtime and units.show(instance.max_downtime, "duration"),
-        "max_lost_writes": instance.max_lost_writes,
+        **objectives.write(instance.objectives),
         "dashboard": instance.dashboard,
         "team": instance.team.name if instance.team else "",
     }

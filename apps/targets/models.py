@@ -5,6 +5,7 @@ from django.utils import timezone
 
 from apps.accounts.visibility import VisibleManager, once, team_of_new_rows
 from engine.drivers import is_local, privileges_of
+from engine.experiment.objectives import Objectives
 from engine.parameters import Privilege, build
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
@@ -169,9 +170,10 @@ class Target(models.Model):
         editable=False,
         help_text="of its replication or of a heartbeat, at the last check",
     )
-    max_downtime = models.FloatField(
-        null=True, blank=True, help_text="seconds: an objective of its application"
+    rto = models.FloatField(
+        null=True, blank=True, db_column="max_downtime", help_text="seconds: an objective of its application"
     )
+    rpo = models.FloatField(null=True, blank=True, help_text="likewise")
     max_lost_writes = models.PositiveIntegerField(null=True, blank=True, help_text="likewise")
     dashboard = models.CharField(
         max_length=1000,
@@ -213,6 +215,11 @@ class Target(models.Model):
     def label(self) -> str:
         """Its name, with its environment if it has a namesake. Lists show this, and `names.find_row` takes it."""
         return qualified_names(Target).get(self.pk, self.name)
+
+    @property
+    def objectives(self) -> Objectives:
+        """Those that this service holds. Others of its application may be stricter."""
+        return Objectives(self.rto, self.rpo, self.max_lost_writes)
 
     def to_engine(self) -> EngineTarget:
         return EngineTarget(

@@ -87,10 +87,15 @@ SERVICE = request_schema(
             **TEXT,
             "description": "how long a replica may stay behind without an incident, as in 30s",
         },
-        "max_downtime": {
+        "rto": {
             "type": ["string", "number", "null"],
-            "description": "objective of its application: how long it may be down, as in 30s; null removes it",
+            "description": "objective of its application: the longest recovery time, as in 30s; null removes it",
         },
+        "rpo": {
+            "type": ["string", "number", "null"],
+            "description": "objective of its application: the longest data loss, as in 5m; null removes it",
+        },
+        "max_downtime": {"type": ["string", "number", "null"], "description": "another name of `rto`"},
         "max_lost_writes": {
             "type": ["integer", "null"],
             "description": "objective of its application: how many writes it may lose; null removes it",
@@ -149,6 +154,8 @@ class Service(Schema):
     incident_nodes: int
     certificate_days: int
     max_lag: float
+    rto: float | None = None
+    rpo: float | None = None
     max_downtime: float | None = None
     max_lost_writes: int | None = None
     dashboard: str
@@ -339,8 +346,8 @@ def _without_journeys(target: Target) -> Json:
         "incident_nodes": target.incident_nodes,
         "certificate_days": target.certificate_days,
         "max_lag": target.max_lag,
-        "max_downtime": target.max_downtime,
-        "max_lost_writes": target.max_lost_writes,
+        **target.objectives.to_dict(),
+        "max_downtime": target.rto,
         "dashboard": target.dashboard,
         "team": target.team.name if target.team else "",
         "paused": target.paused,

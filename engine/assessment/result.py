@@ -408,6 +408,10 @@ class ResultOfTest(JsonObject):
     lost: Annotated[int | None, "acknowledged writes; null if they were not checked"] = None
     written: Annotated[int, "acknowledged writes whose loss would show"] = 0
     link: Annotated[str, "in the dashboard's export of a list: the page of its run"] = ""
+    lost_for: Annotated[
+        float | None, "from the first lost write to the last; 0 without a loss, null if unknown"
+    ] = None
+    needed_rollback: Annotated[bool, "whether the outage lasted until chaosboard ended the fault"] = False
 
     @property
     def place(self) -> Place:

@@ -30,7 +30,7 @@ def limits() -> dict[str, list[float]]:
     """By the start of each row: its numbers, in the units of the page."""
     workload = "engine.workloads.register.Register"
     journeys = "engine.experiment.journey_reader"
-    shortest_downtime, longest_downtime = value("engine.assessment.lists.objectives.DOWNTIMES")
+    shortest_downtime, longest_downtime = value("engine.experiment.objectives.RTO_RANGE")
     formats = "engine.inspection.formats"
     return {
         "text of an experiment": [
@@ -51,7 +51,7 @@ def limits() -> dict[str, list[float]]:
         "steps of a Chaos Mesh": [value("engine.exchange.chaos_mesh.MAX_TEMPLATES")],
         "runs with several services": [value("apps.runs.pages.filters.MAX_VEILED")],
         "any duration": [value("engine.experiment.reader.MAX_DURATION") / 3600],
-        "the objective *Max downtime*": [shortest_downtime * 1000, longest_downtime / 86400],
+        "the objective *Recovery time (RTO)*": [shortest_downtime * 1000, longest_downtime / 86400],
         "nodes of a service": [value("engine.target.MAX_NODES")],
         "data directory that a fault copies": [
             value("engine.faults.power_failure.PowerFailure")().largest / 2**30,

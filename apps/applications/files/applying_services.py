@@ -17,6 +17,7 @@ from apps.targets.models import Environment, Target
 from apps.targets.services import NodeChange, delete_target, save_target
 from engine.assessment.lists import file
 from engine.errors import BadInput, Problem, Refused, suggest
+from engine.experiment import objectives
 from engine.experiment.reader import Reader
 from engine.formats.json_object import Json
 from engine.formats.text import join
@@ -99,9 +100,10 @@ class Services:
                 f"The file describes {own}, and a service can't be in another environment. Remove this line."
             )
             raise BadInput([Problem("environment", why)])
-        data = {key: value for key, value in given.items() if key != "journeys"}
+        data = {key: value for key, value in given.items() if key not in ("journeys", *objectives.KEYS)}
+        data |= objectives.read(given)
         if given["name"] == self._file.entry:
-            data |= self._file.data.get("objectives") or {}
+            data |= objectives.read(self._file.data.get("objectives") or {})
             if shared := self._file.data.get("connection"):
                 data["connection"] = _merge_mappings(data.get("connection"), shared)
         data = anchored_document(Secrets(before, given["name"]).restore(data))

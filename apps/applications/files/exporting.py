@@ -11,7 +11,8 @@ from apps.applications.lookup import Application
 from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.assessments.lists.proposals import place_of
 from engine.assessment import questions
-from engine.assessment.lists import file, objectives, variables
+from engine.assessment.lists import file, variables
+from engine.experiment import objectives
 from engine.formats import document
 from engine.formats.json_object import Json
 from engine.target.connection import DESTINATIONS

@@ -17,14 +17,15 @@ from apps.targets.models import Target
 from apps.targets.services import complete
 from engine import drivers
 from engine.assessment import questions
-from engine.assessment.lists import file, objectives
+from engine.assessment.lists import file
+from engine.experiment import objectives
 from engine.formats import units
 from engine.formats.json_object import Json
 from engine.parameters import dump
 from engine.target import Target as EngineTarget
 
 _DURATIONS = ("look_every", "max_lag", "delay")
-_OF_BOARD = [key for key in file.BOARD_KEYS if key != "team" and key not in objectives.KINDS]
+_OF_BOARD = [key for key in file.BOARD_KEYS if key != "team" and key not in objectives.KEYS]
 _OF_SCHEDULE = [key for key in file.SCHEDULE_KEYS if key not in ("cron", "notify")]
 
 
@@ -47,7 +48,7 @@ def service_document(row: Target) -> Json:
     document: Json = {"name": row.name, "kind": row.kind, **({"team": row.team.name} if row.team else {})}
     document |= {key: names for key, names in arrows.items() if names}
     document |= _changed_fields(row, _OF_BOARD)
-    document |= objectives.write({key: getattr(row, key) for key in objectives.KINDS})
+    document |= objectives.write(row.objectives)
     return document | engine_part(row.to_engine())
 
 

@@ -70,7 +70,7 @@ class Present:
         addresses = sorted((node["target"], node["address"]) for node in nodes)
         return {
             "experiment": checksum(version and _without_words(version.document_without_names)),
-            "objectives": checksum(objectives.strictest(self._objectives, members)),
+            "objectives": _checksum_of_objectives(objectives.strictest(self._objectives, members)),
             "journeys": ""
             if _has_newer(journeys, "reset_at", since)
             else self._of_journeys[test.test_list.entry_id],
@@ -112,6 +112,11 @@ def current_versions(tests: Iterable[ListedTest]) -> dict[int | None, Experiment
 def first_change(then: Basis, now: Basis) -> str:
     """Returns the first part that differs, in words, or "" if none does."""
     return next((words for part, words in CHANGES.items() if then.get(part) != now[part]), "")
+
+
+def _checksum_of_objectives(limits: objectives.Objectives) -> str:
+    """An RPO counts only if it is set, so that the results of releases without one stay valid."""
+    return checksum([limits.rto, limits.max_lost_writes, *([] if limits.rpo is None else [limits.rpo])])
 
 
 def _by_service(rows: Iterable[Json]) -> dict[int | None, list[Json]]:

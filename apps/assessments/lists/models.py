@@ -148,6 +148,12 @@ class ListedResult(models.Model):
     recovery_time = models.FloatField(null=True, help_text="0 without an outage; null if unknown")
     has_recovered = models.BooleanField(default=True)
     lost = models.PositiveIntegerField(null=True, help_text="null if the writes were not checked")
+    lost_for = models.FloatField(
+        null=True, help_text="from the first lost write to the last; 0 without a loss; null if unknown"
+    )
+    needed_rollback = models.BooleanField(
+        default=False, db_default=False, help_text="whether the outage lasted until the rollback"
+    )
     written = models.PositiveIntegerField(default=0)
     version = models.CharField(max_length=100, blank=True, help_text="of the application, if it was named")
     basis = models.JSONField(help_text="see apps.assessments.lists.basis")

@@ -134,8 +134,8 @@ def _recovery_time(figures: Json) -> float | None:
 
 
 def _columns(result: ResultOfTest) -> Json:
-    figures = {name: getattr(result, name) for name in ("recovery_time", "has_recovered", "lost", "written")}
-    return figures | {"verdict": result.verdict.value}
+    figures = ("recovery_time", "has_recovered", "needed_rollback", "lost", "lost_for", "written")
+    return {name: getattr(result, name) for name in figures} | {"verdict": result.verdict.value}
 
 
 def _began(run: Run) -> datetime:

@@ -80,14 +80,14 @@ def _runs(application: Application, entry: str, shared: Collection[int]) -> list
 def _rows(
     application: Application, limits: objectives.Objectives, runs: list[Json]
 ) -> Iterator[ObjectiveRow]:
-    if limits.downtime is not None:
-        worst = _worst(map(_downtime, runs), limits.downtime, _downtime_text)
-        yield ObjectiveRow(application.label, "Downtime", limit(limits.downtime, "duration"), *worst)
-    if limits.lost_writes is not None:
+    if limits.rto is not None:
+        worst = _worst(map(_downtime, runs), limits.rto, _downtime_text)
+        yield ObjectiveRow(application.label, "Downtime", limit(limits.rto, "duration"), *worst)
+    if limits.max_lost_writes is not None:
         worst = _worst(
-            map(_lost_writes, runs), limits.lost_writes, lambda one: count(int(one.value), "write")
+            map(_lost_writes, runs), limits.max_lost_writes, lambda one: count(int(one.value), "write")
         )
-        yield ObjectiveRow(application.label, "Lost writes", f"{limits.lost_writes:,}", *worst)
+        yield ObjectiveRow(application.label, "Lost writes", f"{limits.max_lost_writes:,}", *worst)
 
 
 def _downtime(run: Json) -> _Reading | None:

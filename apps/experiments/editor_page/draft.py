@@ -237,7 +237,7 @@ class Draft:
                 self.values[to] = self._before(step, "to") or default_destination(kind, service)
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
         if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
-            allowed = objectives.of_service(named(target.name, target.environment)).lost_writes or 0
+            allowed = objectives.of_service(named(target.name, target.environment)).max_lost_writes or 0
             self.values["expect_lost_writes"] = str(allowed) if _counts_lost_writes(workload) else ""
 
     def _before(self, step: str, parameter: str) -> str:
@@ -463,7 +463,7 @@ def _usual_probe(target: Target) -> str:
 
 def _usual_outage(service: str) -> str:
     """The limit of a new experiment: the objective of the service's application, if there is one."""
-    downtime = objectives.of_service(find_target(service)).downtime if service else None
+    downtime = objectives.of_service(find_target(service)).rto if service else None
     return (
         units.show(min(downtime, MAX_DURATION), "duration")
         if downtime

@@ -153,7 +153,7 @@ class StartForm(forms.Form):
         if self.action == FAILOVER:
             is_planned = given.get("fault") == ways.SWITCHOVER
             self.defaults["outage"] = SWITCHOVER_OUTAGE if is_planned else FAILOVER_OUTAGE
-        if (downtime := self.objectives.downtime) is not None:
+        if (downtime := self.objectives.rto) is not None:
             self.defaults["outage"] = units.show(min(downtime, MAX_DURATION), "duration")
             if downtime <= MAX_ALERT:  # the fault of an alert test lasts as long as this limit
                 self.defaults["alert"] = self.defaults["outage"]
@@ -205,7 +205,7 @@ class StartForm(forms.Form):
         return "pause" if self.action == ALERTS else "kill"
 
     def _usual_impact(self) -> str:
-        if self.objectives.downtime is not None and self.action in (KILL, PAUSE, RESTART, CUT, STALL, DATA):
+        if self.objectives.rto is not None and self.action in (KILL, PAUSE, RESTART, CUT, STALL, DATA):
             return "outage"
         return "errors" if self.why_outage_lasts else self.action.allowed
 

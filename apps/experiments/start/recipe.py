@@ -52,7 +52,7 @@ class Recipe:
                 form.service,
                 form.called,
                 form.cleaned_data,
-                form.objectives.lost_writes or 0,
+                form.objectives.max_lost_writes or 0,
             )
         return None
 

@@ -12,9 +12,9 @@ from apps.targets.documents import url_settings
 from apps.targets.models import Target
 from apps.targets.names import find_row, services_in
 from engine import probes
-from engine.assessment.lists import objectives
 from engine.assessment.lists.file import BOARD_KEYS
 from engine.errors import BadInput, Problem
+from engine.experiment import objectives
 from engine.formats import units
 from engine.host.processes import is_local
 from engine.target import TARGET_KEYS, Node, split_address, why_too_many_nodes

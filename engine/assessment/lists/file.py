@@ -6,12 +6,13 @@ from functools import partial
 from typing import NamedTuple
 
 from engine.assessment import questions
-from engine.assessment.lists import objectives, variables
+from engine.assessment.lists import variables
 from engine.assessment.plan_parts import FAIL_ON, Place
 from engine.errors import BadInput, Problem, shape, suggest
-from engine.experiment import Experiment, sizes
+from engine.experiment import Experiment, objectives, sizes
 from engine.experiment.from_document import ExperimentReader
 from engine.experiment.names import Renaming
+from engine.experiment.objectives import Objectives
 from engine.experiment.reader import Reader
 from engine.formats import document
 from engine.formats.document import Lines
@@ -42,7 +43,7 @@ BOARD_KEYS = (
     "incident_nodes",
     "certificate_days",
     "max_lag",
-    *objectives.KINDS,
+    *objectives.KEYS,
 )
 MONITOR = "monitor"
 ALL_CALLERS = "all"  # as a `caller`: the fault hits the service itself, and so all its callers at once
@@ -84,7 +85,7 @@ class ApplicationFile:
     environment: str
     entry: str
     settings: Json  # those that it names, as fields of `Options`
-    objectives: dict[str, float]  # the strictest among its own and those of its services
+    objectives: Objectives  # the strictest among its own and those of its services
     questions: tuple[Asked, ...]
     experiments: tuple[Saved, ...]
     schedule: Json | None
@@ -198,15 +199,11 @@ class _FileReader(Reader):
         texts = ("fail_on", "like")
         return {key: value if key in texts else self.yes_no(value, key) for key, value in given.items()}
 
-    def strictest_objectives(self, data: Json) -> dict[str, float]:
-        parts = {"objectives": self.mapping(data.get("objectives") or {}, "objectives", (*objectives.KINDS,))}
+    def strictest_objectives(self, data: Json) -> Objectives:
+        parts = {"objectives": self.mapping(data.get("objectives") or {}, "objectives", objectives.KEYS)}
         parts |= {f"targets.{i}": each for i, each in enumerate(_mappings(data.get("targets")))}
-        strictest: dict[str, float] = {}
-        for where, part in parts.items():
-            for key, limit in (self.part(partial(objectives.read, part, where)) or {}).items():
-                if limit is not None:
-                    strictest[key] = min(limit, strictest.get(key, limit))
-        return strictest
+        given = [self.part(partial(objectives.read, part, where)) for where, part in parts.items()]
+        return objectives.strictest(Objectives(**limits) for limits in given if limits)
 
     def schedule(self, raw: object) -> Json | None:
         if raw is None:

@@ -98,7 +98,7 @@ class Described:
         """Returns the options of a command with the file's settings and objectives, where the command has none."""
         settings, objectives = self.application.settings, self.application.objectives
         names = ("restart", "allow_data_loss", "locks", "like")
-        limits = objectives.get("max_lost_writes"), self.file.expect.lost_writes
+        limits = objectives.max_lost_writes, self.file.expect.lost_writes
         options = replace(
             options,
             failover_command=options.failover_command or self.failover_command,

@@ -85,7 +85,7 @@ def let_a_month_pass():
         (move_a_node_of_db, "Its nodes have changed since", ["db is down", "sale"]),
         (change_a_journey, "A journey has changed since", ["db is down", "sale"]),
         (
-            lambda: Target.objects.update(max_downtime=5),
+            lambda: Target.objects.update(rto=5),
             "The objectives have changed since",
             ["db is down", "sale"],
         ),

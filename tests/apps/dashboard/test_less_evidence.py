@@ -79,7 +79,7 @@ def test_a_failed_run_never_improves(scene, limits, recordings, shop, tmp_path):
     whole = judge(source)
     findings = findings_of(record_of(source, whole))
     assert (whole.verdict, bool(findings)) == ("violated", True)
-    Target.objects.filter(name="shop").update(max_downtime=2, max_lost_writes=0)
+    Target.objects.filter(name="shop").update(rto=2, max_lost_writes=0)
     ran("cache", 1, impact="unaffected", lost=0)
     experiment = factories.experiment(shop)
     exceeded = objectives_after(experiment, whole, is_met=False)

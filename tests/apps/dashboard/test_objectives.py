@@ -14,7 +14,7 @@ from apps.experiments.editor_page.draft import Draft
 from apps.experiments.models import Experiment
 from apps.runs.models import Figures
 from apps.targets.models import Target
-from engine.assessment.lists import objectives
+from engine.experiment import objectives
 from tests.apps.dashboard.test_overview import nothing_kept, shop, words
 from tests.support.rows import factories
 
@@ -43,8 +43,8 @@ def rows():
 @pytest.mark.slow
 def test_each_objective_stands_beside_the_worst_value_and_its_date(shop, admin_client):
     assert "Objectives" not in words(admin_client)
-    Target.objects.filter(name="shop").update(max_downtime=30)
-    Target.objects.filter(name="db").update(max_downtime=60, max_lost_writes=0)
+    Target.objects.filter(name="shop").update(rto=30)
+    Target.objects.filter(name="db").update(rto=60, max_lost_writes=0)
     assert rows() == [
         ("Downtime", "30 s", "Not tested", None, None),
         ("Lost writes", "0", "Not tested", None, None),
@@ -75,7 +75,7 @@ def test_the_migration_counts_the_lost_writes_of_stored_runs(shop):
 
 
 def test_they_are_the_limits_of_new_experiments_on_each_service_of_the_application(shop, admin_client):
-    Target.objects.filter(name="shop").update(max_downtime=8)
+    Target.objects.filter(name="shop").update(rto=8)
     db, other = Target.objects.get(name="db"), factories.target("other")
     for service, action, limit in ((db, "kill", "users_recover_within"), (db, "alerts", "alert_within")):
         admin_client.post("/experiments/start/", {"target": service.pk, "action": action, "schedule": "yes"})
@@ -128,7 +128,7 @@ def stopped(experiment, ending="aborted", verdict="unknown", impact="down", **re
 @pytest.fixture
 def met(shop):
     """The experiment whose only run has met both objectives."""
-    Target.objects.filter(name="shop").update(max_downtime=2, max_lost_writes=5)
+    Target.objects.filter(name="shop").update(rto=2, max_lost_writes=5)
     return ran("db", 1, impact="unaffected", lost=0).version.experiment
 
 
@@ -138,7 +138,7 @@ def test_a_run_that_ended_early_gives_a_lower_bound(met, admin_client, ending):
     stopped(met, ending, operations={"acknowledged": 9, "lost": 2})
     assert [row[2:4] for row in rows()] == [("At least 6 s", False), ("At least 2 writes", None)]
     assert "At least 2 writes Inconclusive" in words(admin_client)
-    Target.objects.filter(name="shop").update(max_downtime=30)
+    Target.objects.filter(name="shop").update(rto=30)
     Figures.objects.update(certainty=None)  # as an earlier release stored them
     assert rows()[0][2:4] == ("At least 6 s", None)
     assert not Figures.objects.filter(certainty__isnull=True).exists()
@@ -174,7 +174,7 @@ def test_a_complete_repeat_replaces_an_aborted_run_only_if_that_saw_no_harm(met)
 def test_an_aborted_run_on_a_shared_store_counts_for_the_application_that_it_watched(met):
     blog = factories.target("blog")
     blog.depends_on.add(met.target)
-    Target.objects.filter(name="blog").update(max_downtime=2)
+    Target.objects.filter(name="blog").update(rto=2)
     stopped(met, services=[{"service": "shop"}])
     downtimes = {row.application: row.worst for row in Overview().objectives if row.objective == "Downtime"}
     assert downtimes == {"blog": "Not tested", "shop": "At least 6 s"}
@@ -187,8 +187,8 @@ def test_an_aborted_run_on_a_shared_store_counts_for_the_application_that_it_wat
 def test_long_and_mixed_downtimes_are_read_and_new_experiments_still_start(
     shop, admin_client, typed, seconds
 ):
-    assert objectives.read({"max_downtime": typed}) == {"max_downtime": seconds}
-    Target.objects.filter(name="shop").update(max_downtime=seconds)
+    assert objectives.read({"max_downtime": typed}) == {"rto": seconds}
+    Target.objects.filter(name="shop").update(rto=seconds)
     for action in ("kill", "alerts"):
         given = {"target": Target.objects.get(name="db").pk, "action": action, "schedule": "yes"}
         assert admin_client.post("/experiments/start/", given).status_code == 302

@@ -127,7 +127,7 @@ def test_the_socket_replays_no_alert_of_another_team(scene: Scene, as_blue: Clie
 
 
 def test_the_shared_overview_lacks_nothing_that_its_templates_show(scene: Scene):
-    Target.objects.update(max_downtime=5)
+    Target.objects.update(rto=5)
     alerted(scene, {"alertname": "Other"})
     whole = Overview(is_public=True)
     full, shared = (

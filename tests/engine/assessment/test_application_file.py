@@ -6,6 +6,7 @@ from engine.assessment.lists import file, variables
 from engine.assessment.plan_parts import Place
 from engine.errors import BadInput
 from engine.experiment import sizes
+from engine.experiment.objectives import Objectives
 
 FILE = """\
 name: Shop
@@ -45,7 +46,7 @@ def test_the_file_has_objectives_tests_and_a_schedule():
     found = file.load(FILE, {})
     assert (found.name, found.environment, found.entry) == ("Shop", "staging", "web")
     assert found.settings == {"restart": True}
-    assert found.objectives == {"max_downtime": 10, "max_lost_writes": 0}
+    assert found.objectives == Objectives(rto=10, max_lost_writes=0)
     assert found.schedule == {"cron": "weekdays at 9:30"}
     assert [saved.experiment.name for saved in found.experiments] == ["sale"]
     web, db = sizes.accept(found.as_experiment).targets
