@@ -5,11 +5,13 @@ import { arrange } from './graph-layout.js'
 import { CLIENTS, edges, label, NAMES, node, percent, state, styles } from './node-map.js'
 
 const PAD = 24 // pixels between a box and its nodes; the name is between them, where no arrow crosses it
+const LABEL = 64 // pixels before the tip of an arrow, for its label
 const CHOSEN = 'node, edge[url]' // what a click opens
 const STRENGTHS = { hard: 'hard', optional: 'optional', 'marked optional': 'optional', 'hard, marked optional': 'hard wrong' }
 const root = document.getElementById('world')
 const source = document.getElementById('world-told')
 const key = (service, name) => `${service.id}\u0000${name}`
+const strength = ({ caller, called }) => STRENGTHS[caller.service.strengths[called.id]] ?? ''
 
 /** The layout of a service's nodes in rows of at most `across`, in pixels from the center of its box. */
 function box(service, across) {
@@ -50,7 +52,7 @@ function need({ caller, called, points, handle }) {
   const from = (box, { x, y }) => `${(x - box.x).toFixed(1)}px ${(y - box.y).toFixed(1)}px`
   return {
     group: 'edges',
-    classes: `needs ${STRENGTHS[service.strengths[called.id]] ?? ''}`,
+    classes: `needs ${strength({ caller, called })}`,
     data: {
       id: `needs ${caller.id} ${called.id}`, source: `service ${caller.id}`, target: `service ${called.id}`, url: service.calls[called.id],
       tail: from(caller, points[0]), tip: from(called, points.at(-1)),
@@ -90,7 +92,8 @@ function more(c) {
     { selector: 'edge.needs.hard', style: { width: 3.5, 'line-color': c.ink, 'target-arrow-color': c.ink, 'arrow-scale': 1 } },
     { selector: 'edge.needs.optional', style: { 'line-style': 'dashed', 'line-dash-pattern': [3, 4], 'target-arrow-fill': 'hollow' } },
     { selector: 'edge.needs.wrong', style: {
-      'line-color': c.red, 'target-arrow-color': c.red, label: 'marked optional', 'font-size': 12, color: c.ink,
+      'line-color': c.red, 'target-arrow-color': c.red, 'z-index': 1,
+      'target-label': 'marked\noptional', 'target-text-offset': LABEL / 2 + 9, 'text-wrap': 'wrap', 'font-size': 12, color: c.ink,
       'text-background-color': c.panel, 'text-background-opacity': 1, 'text-background-padding': 2,
     } },
     { selector: 'edge.over', style: { width: 4, 'line-color': c.ink, 'target-arrow-color': c.ink } },
@@ -116,7 +119,8 @@ function draw(again = false) {
   const boxes = services.map((service) => box(service, width < 600 ? 2 : 3))
   const arrows = boxes.flatMap((caller) => boxes.filter(({ service }) => caller.service.needs.includes(service.id))
     .map((called) => ({ caller, called, from: caller.id, to: called.id })))
-  const size = arrange(boxes, arrows, width)
+  const hasLabel = arrows.some((arrow) => strength(arrow).includes('wrong'))
+  const size = arrange(boxes, arrows, width, hasLabel ? LABEL : undefined)
   const zoom = Math.min(1, width / size.width)
   root.style.height = `${size.height * zoom}px`
   cy.batch(() => {

@@ -2,6 +2,7 @@
 
 import math
 import random
+import re
 from itertools import combinations, pairwise, permutations, product
 from urllib.parse import urlsplit
 
@@ -79,3 +80,33 @@ def test_arrows_that_share_a_gap_stay_apart_and_so_do_their_buttons(blank):
             pieces = product(pairwise(one["points"]), pairwise(other["points"]))
             assert not any(look_like_one(*pair) for pair in pieces), (width, one, other)
             assert math.dist(*((a["handle"]["x"], a["handle"]["y"]) for a in (one, other))) >= 24
+
+
+COVERED_LABELS = """async ([services, width]) => {
+  document.body.innerHTML = `<div id="world" style="width: ${width}px"></div><div id="world-told"><i></i></div>`
+  document.querySelector('i').dataset.world = JSON.stringify({ services })
+  await import(`/js/maps/service-map.js?${width}`)
+  const { cy } = document.getElementById('world')._cyreg
+  const boxes = cy.nodes('.service').map((box) => box.boundingBox({ includeOverlays: false }))
+  return cy.edges('.wrong').map((arrow) => {
+    const label = arrow.boundingBox({ includeEdges: false, includeOverlays: false })
+    const covers = (box) => box.x1 < label.x2 && label.x1 < box.x2 && box.y1 < label.y2 && label.y1 < box.y2
+    return label.w > 0 ? boxes.filter(covers).length : 'no label'
+  })
+}"""
+
+
+def test_no_service_covers_the_label_of_an_arrow(blank):
+    blank.route(
+        re.compile(r"\.mjs$|\.js\?"),
+        lambda route: route.fulfill(path=f"{ROOT}/static{urlsplit(route.request.url).path}"),
+    )
+    needs = {"shop": ["api"], "api": ["cache", "ratings"], "cache": [], "ratings": []}
+    strengths = dict.fromkeys(needs["api"], "hard, marked optional")
+    shared = {"strengths": strengths, "calls": {}, "cuts": [], "answered": {}, "state": "ok"}
+    services = [
+        {"id": name, "name": name, "needs": called, "nodes": [{"name": f"{name}1", "up": True}], **shared}
+        for name, called in needs.items()
+    ]
+    for width in (1300, 640, 560, 320):
+        assert blank.evaluate(COVERED_LABELS, [services, width]) == [0, 0], width
