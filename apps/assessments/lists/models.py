@@ -110,6 +110,11 @@ class ListedTest(models.Model):
         return selection.title_of(self.pattern, shown_name(self.service), shown_name(self.dependency))
 
     @property
+    def description(self) -> str:
+        """What its fault does. An experiment has a page for that."""
+        return "" if self.experiment_id else selection.description_of(self.question)
+
+    @property
     def is_foreign(self) -> bool:
         """Whether it is an experiment that the reader may not see."""
         return self.experiment is not None and self.experiment.target_id not in hidden.known().seen

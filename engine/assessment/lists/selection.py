@@ -58,6 +58,15 @@ def title_of(pattern: str, caller: str, dependency: str) -> str:
     return pattern.format(caller=caller, dependency=dependency)
 
 
+def description_of(question: str) -> str:
+    """Returns the first sentence of the question's entry in the manual, or "" if this version lacks the question."""
+    if question not in questions.REGISTRY:
+        return ""
+    entry = " ".join((questions.named(question).__doc__ or "").split())
+    sentence, period, _ = f"{entry} ".partition(". ")
+    return f"{sentence}{period}".strip()
+
+
 def experiment_step(experiment: Experiment, version: int = 0) -> Step:
     """Returns the step that stands for a saved experiment. It names the faults, but has none of their parameters."""
     faults: list[Json] = [
