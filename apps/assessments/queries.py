@@ -19,6 +19,7 @@ from engine.assessment.progress.course import OPEN
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report, ResultOfTest
 from engine.assessment.signs.reading import may_be_same
+from engine.formats.text import count
 
 
 class StepState(NamedTuple):
@@ -65,6 +66,20 @@ def progress_of(assessment: Assessment) -> list[StepState]:
         own = runs.get(step.whole, [])
         found.append(StepState(step, "running" if own and not own[-1].done else state, own))
     return found
+
+
+def progress_in_words(assessment: Assessment) -> str:
+    """Returns “1 of 4 tests done” for a list, whose page shows tests. Other assessments count their steps."""
+    if not assessment.is_list:
+        return f"{assessment.steps_done:,} of {count(assessment.steps, 'step')} done"
+    tests, waiting = set[tuple[object, ...]](), set[tuple[object, ...]]()
+    for step, state in zip(_stored_plan(assessment).all_steps, assessment.states, strict=True):
+        subject = step.version or (step.service, step.dependency)
+        own = {(subject, question) for question in step.asked}
+        tests |= own
+        if state == OPEN:
+            waiting |= own
+    return f"{len(tests - waiting):,} of {count(len(tests), 'test')} done"
 
 
 def findings_of(assessment: Assessment) -> list[tuple[Found, Finding | None]]:

@@ -16,7 +16,9 @@ from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from apps.targets.services import remembered
 from engine.assessment import Step
-from engine.assessment.plan_parts import OF_ALL_ARROWS
+from engine.assessment.lists import selection
+from engine.assessment.plan_parts import OF_ALL_ARROWS, Place
+from engine.assessment.questions import is_search
 from engine.experiment import Experiment as Definition
 from engine.formats.document import dump
 
@@ -39,12 +41,21 @@ def store_step(
     """Stores `definition` as the newest version of the step's experiment, without checking it."""
     with as_team_of(target):  # whose members read this name in its runs
         involved = sorted(assessment.involved, key=lambda service: service["key"] != target.pk)
-        title = veiled.shown(step.document["name"], involved)
-    has_own_title = step.key in OF_ALL_ARROWS or step.writes_data or step.is_experiment
-    names_faults = step.questions and not has_own_title
-    asked = f": {', '.join(step.questions.values())}" if names_faults else ""
+        title = veiled.shown(_name_of_step(step), involved)
     origin = f"{ASSESSED}{assessment.target_id}/{hashlib.sha256(step.key.encode()).hexdigest()[:16]}"
-    return _stored(target, origin, f"{title}{asked}", definition, by)
+    return _stored(target, origin, title, definition, by)
+
+
+def _name_of_step(step: Step) -> str:
+    """A step that asks one question has the title of that test."""
+    name: str = step.document["name"]
+    has_own_title = step.key in OF_ALL_ARROWS or step.writes_data or step.is_experiment or is_search(step)
+    if has_own_title or not step.asked:
+        return name
+    if len(step.asked) > 1:
+        return f"{name}: {len(step.asked)} tests"
+    pattern = selection.title_pattern(Place(step.service, step.dependency, step.asked[0]))
+    return selection.title_of(pattern, step.service, step.dependency)
 
 
 def of_whole_plan(entry: Target, by: str) -> Experiment:

@@ -7,7 +7,7 @@ from django.http import HttpRequest
 from django.utils.html import format_html, format_html_join
 from django.utils.safestring import SafeString
 
-from apps.assessments import page, services
+from apps.assessments import page, queries, services
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.page import excerpts
 from apps.assessments.page_parts.pages_matrix import fault_name
@@ -20,6 +20,7 @@ register.filter("fault_name", fault_name)
 register.filter("distinct", wording.distinct)
 register.simple_tag(excerpts.listing)
 register.filter(page.explained)
+register.filter(queries.progress_in_words)
 register.simple_tag(page.remedies)
 PILLS = {kinds.CRITICAL: "bad", kinds.HIGH: "bad", kinds.MEDIUM: "warn"}
 

@@ -31,6 +31,7 @@ def test_a_new_application_gets_its_first_list_from_the_proposals(shop, admin_cl
     page = admin_client.post(f"{url}propose/")
     offered = values(page, "offered")
     assert values(page, "test", " checked") == offered != []
+    assert "cache is down<small>Connections are reset.</small>" in page.text
     page = admin_client.post(f"{url}choose/", {"offered": offered, "test": offered[:2]}, follow=True)
     assert len(states_of(shop)) == 2
     assert "propose/" not in page.text
@@ -52,7 +53,8 @@ def test_run_all_runs_what_the_page_has_shown(test_list, shop, admin_client):
     shown = values(admin_client.get(url), "tests")[0]
     save_experiment(factories.document("db", name="added in another tab"), by="bob")
     page = admin_client.post(f"{url}run/", {"tests": shown, "version": "4.1"}, follow=True)
-    assert "0 of 3 steps done" in page.text
+    assert "0 of 3 tests done" in page.text
+    assert re.search(r"Now: <a [^>]*>cache is down</a>", page.text)
     assert "Run all" not in page.text
     assessment = Assessment.objects.get()
     assert "Tests of shop" in admin_client.get(assessment.get_absolute_url()).text
