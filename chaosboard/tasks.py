@@ -13,7 +13,7 @@ from django.utils import timezone
 
 from apps.assessments import finding_list
 from apps.assessments import services as assessments
-from apps.assessments.lists import joining
+from apps.assessments.lists import joining, run_details
 from apps.assessments.models import Assessment
 from apps.assessments.steps import from_terminal
 from apps.experiments import validity
@@ -37,6 +37,7 @@ TICKS = (
     from_terminal.tick,
     finding_list.catch_up,
     joining.catch_up,
+    run_details.catch_up,
     validity.check_oldest,
     runs.tick,
 )

@@ -85,7 +85,7 @@ APPS = {  # what each app may import of the other apps
     "accounts": set(),
     "audit": set(),
     "searches": {"experiments", "runs", "targets", "notifications"},
-    "assessments": {"experiments", "journeys", "runs", "targets", "notifications", "reports"},
+    "assessments": {"experiments", "journeys", "monitors", "runs", "targets", "notifications", "reports"},
     "applications": {"assessments", "dashboard", "experiments", "journeys", "runs", "schedules", "targets"},
     "weekly": {"dashboard", "runs", "targets"},
     "live": set(),

@@ -1,4 +1,5 @@
 from django.apps import AppConfig
+from django.db.models.signals import post_save
 
 
 class AssessmentsConfig(AppConfig):
@@ -8,7 +9,8 @@ class AssessmentsConfig(AppConfig):
 
     def ready(self) -> None:
         from apps.assessments import course, finding_list, keeping, services
-        from apps.assessments.lists import joining, results
+        from apps.assessments.lists import history, joining, results, run_details
+        from apps.audit.models import Entry
         from apps.deletions import ON_UNDO
         from apps.experiments.as_tests import ADD_TO_LIST
         from apps.experiments.services import AROUND_DELETION, ON_SAVE
@@ -21,13 +23,14 @@ class AssessmentsConfig(AppConfig):
 
         ON_ASSESSMENT.append(services.follow_approval)
         BEFORE_RUN.append(finding_list.adjust)
+        ON_VERDICT.append(results.store_run)  # before the findings end the run's Verify fix
         ON_VERDICT.append(finding_list.store)
-        ON_VERDICT.append(results.store_run)
         ON_SAVE.append(joining.follow_save)
         AROUND_DELETION.append(joining.follow_deletion)
         ON_UNDO.append(joining.follow_undo)
         ADD_TO_LIST.append(joining.add_to_list)
         ON_CORRECTION.append(course.follow_correction)
         CORRECTIONS.append(finding_list.corrected)
-        NEEDED.append(keeping.needed_runs)
+        NEEDED.extend([keeping.needed_runs, run_details.needed_runs])
+        post_save.connect(history.follow_audit_log, sender=Entry)
         BEFORE_DELETION.append(keeping.end_with_service)

@@ -309,6 +309,7 @@ class FindingEvent(models.Model):
     by = models.CharField(max_length=150, blank=True)
     note = models.TextField(blank=True, help_text="the reason for accepting, or the assignee")
     run = models.ForeignKey("runs.Run", models.SET_NULL, null=True, related_name="finding_events")
+    run_number = models.BigIntegerField(null=True, help_text="stays when the run is deleted")
     assessment = models.ForeignKey(Assessment, models.SET_NULL, null=True, related_name="+")
 
     objects = VisibleManager()

@@ -1,6 +1,7 @@
 from celery import shared_task
 from django.utils import timezone
 
+from apps.assessments.lists import history
 from apps.dashboard.models import KEPT, Setup, Snapshot
 from apps.targets.models import Target
 
@@ -20,6 +21,8 @@ def sweep() -> None:
 
 @shared_task(name="dashboard.snapshot")  # type: ignore[untyped-decorator]  # Celery has no types
 def snapshot() -> None:
+    """Also gives the lists of an earlier release their first version."""
+    history.store_changes()
     if Target.objects.count() >= Snapshot.MIN_SERVICES:
         from apps.dashboard.overview import snapshots
 

@@ -194,3 +194,17 @@ class Slot(models.Model):
 
     def __str__(self) -> str:
         return f"{self.schedule_id} at {self.fire_time:%Y-%m-%d %H:%M:%S}: {self.state}"
+
+
+class KeptSkip(models.Model):
+    """A run that did not start, of a schedule that was deleted since. Recovery reports still list it."""
+
+    target = models.ForeignKey("targets.Target", models.CASCADE, related_name="+")
+    experiment = models.BigIntegerField(null=True, help_text="its key; null for an assessment of the target")
+    fire_time = models.DateTimeField()
+    reason = models.TextField(blank=True)
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"{self.target_id} at {self.fire_time:%Y-%m-%d %H:%M:%S}"

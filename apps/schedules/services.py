@@ -33,6 +33,7 @@ from apps.runs.models import RUN_NOW, SCHEDULE, Run, assessment_behind
 from apps.runs.services import abort, request_run
 from apps.schedules import _consent, _destinations, assessing, permitted, responsible, rules
 from apps.schedules.models import Schedule, Slot
+from apps.schedules.skipped import keep_skips
 from apps.targets.names import find_row
 from engine.assessment import Options
 from engine.errors import BadInput, EngineError, Problem, Refused
@@ -182,7 +183,9 @@ def _take(schedule: Schedule, data: Mapping[str, object]) -> list[Problem]:
     return problems
 
 
+@transaction.atomic
 def delete_schedule(schedule: Schedule) -> str:
+    keep_skips(schedule)
     schedule.delete()
     return "Schedule deleted. Its runs are kept."
 

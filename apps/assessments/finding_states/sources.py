@@ -54,7 +54,9 @@ def add(row: Finding, source: Source, assessment: Assessment | None = None) -> N
         row.closed_in = row.closed_at = row.closed_by = row.accepted_at = None
         row.reason = row.accepted_by = ""
         row.save()
-        row.history.create(kind=kind, at=at, run_id=source.run_id, assessment=assessment)
+        row.history.create(
+            kind=kind, at=at, run_id=source.run_id, run_number=source.run_id, assessment=assessment
+        )
     else:
         row.save()
     source.finding = row
@@ -102,7 +104,7 @@ def _close_or_show_next(row: Finding, kind: str, run: Run, assessment: Assessmen
     else:
         row.state, row.closed_at, row.is_withdrawn = State.CLOSED, timezone.now(), kind == Kind.WITHDRAWN
         row.closed_in, row.closed_by = assessment, None if row.is_withdrawn else run
-        row.history.create(kind=kind, at=row.closed_at, run=run, assessment=assessment)
+        row.history.create(kind=kind, at=row.closed_at, run=run, run_number=run.pk, assessment=assessment)
     row.save()
 
 

@@ -19,6 +19,7 @@ from apps.journeys.models import Journey
 from apps.targets.applications import ServiceMap, objectives
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Node, Target
+from engine.experiment.objectives import Objectives
 from engine.formats.json_object import Json
 
 Basis = dict[str, str]
@@ -57,6 +58,14 @@ class Present:
             found = _by_service(Node._base_manager.filter(target__in=unread).values(*_OF_NODES))
             self._nodes |= {key: found[key] for key in unread}
 
+    def objectives(self, entry: int) -> Objectives:
+        return objectives.strictest(self._objectives, self.members[entry])
+
+    def of_tests(self, tests: Collection[ListedTest]) -> dict[ListedTest, Basis]:
+        """Returns what a result of each test would rest on now."""
+        current = current_versions(tests)
+        return {test: self.of_test(test, current.get(test.experiment_id)) for test in tests}
+
     def of_test(
         self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None = None
     ) -> Basis:
@@ -70,7 +79,7 @@ class Present:
         addresses = sorted((node["target"], node["address"]) for node in nodes)
         return {
             "experiment": checksum(version and _without_words(version.document_without_names)),
-            "objectives": _checksum_of_objectives(objectives.strictest(self._objectives, members)),
+            "objectives": _checksum_of_objectives(self.objectives(test.test_list.entry_id)),
             "journeys": ""
             if _has_newer(journeys, "reset_at", since)
             else self._of_journeys[test.test_list.entry_id],
@@ -114,7 +123,7 @@ def first_change(then: Basis, now: Basis) -> str:
     return next((words for part, words in CHANGES.items() if then.get(part) != now[part]), "")
 
 
-def _checksum_of_objectives(limits: objectives.Objectives) -> str:
+def _checksum_of_objectives(limits: Objectives) -> str:
     """An RPO counts only if it is set, so that the results of releases without one stay valid."""
     return checksum([limits.rto, limits.max_lost_writes, *([] if limits.rpo is None else [limits.rpo])])
 

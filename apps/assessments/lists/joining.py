@@ -13,7 +13,7 @@ from django.db.models import Case, Model, Q, When
 
 from apps.accounts.visibility import everything
 from apps.assessments import course
-from apps.assessments.lists import basis, editing, proposals, results
+from apps.assessments.lists import basis, editing, history, proposals, results
 from apps.assessments.lists.models import ListedTest
 from apps.assessments.models import Assessment
 from apps.experiments import outgoing, risk
@@ -89,6 +89,7 @@ def _join(experiment: Experiment, by: By | None, application: Target | None = No
         elif not test_list.is_scheduled:
             test.state, test.added_at = ListedTest.State.LISTED, experiment.created_at
             test.save(update_fields=["state", "added_at"])
+            history.note_change()
 
 
 def _risks_data(experiment: Experiment) -> bool:

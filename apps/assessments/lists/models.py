@@ -67,7 +67,10 @@ class ListedTest(models.Model):
     state = models.CharField(max_length=10, choices=State, default=State.PROPOSED)
     added_at = models.DateTimeField(null=True, help_text="when it was first put on the list")
     removed_at = models.DateTimeField(null=True)
-    experiment = models.ForeignKey("experiments.Experiment", models.CASCADE, null=True, related_name="tests")
+    # The test and its results outlast a deleted experiment, since they belong to the periods before.
+    experiment = models.ForeignKey(
+        "experiments.Experiment", models.DO_NOTHING, null=True, related_name="tests", db_constraint=False
+    )
 
     question = models.CharField(max_length=100, blank=True)
     service = models.ForeignKey(
@@ -148,7 +151,7 @@ class ListedResult(models.Model):
     at = models.DateTimeField(help_text="when the run began")
     verdict = models.CharField(max_length=10)
     text = models.TextField(
-        blank=True, help_text="of a question; that of an experiment is the run's headline"
+        blank=True, help_text="what a question showed, or why the run of an experiment did not pass"
     )
     recovery_time = models.FloatField(null=True, help_text="0 without an outage; null if unknown")
     has_recovered = models.BooleanField(default=True)
@@ -162,6 +165,15 @@ class ListedResult(models.Model):
     written = models.PositiveIntegerField(default=0)
     version = models.CharField(max_length=100, blank=True, help_text="of the application, if it was named")
     basis = models.JSONField(help_text="see apps.assessments.lists.basis")
+    run_number = models.BigIntegerField(null=True, help_text="stays when the run is deleted")
+    is_scheduled = models.BooleanField(default=False, db_default=False)
+    is_repeat = models.BooleanField(
+        default=False, db_default=False, help_text="whether the same Verify fix has made an earlier run"
+    )
+    tests_alerts = models.BooleanField(
+        default=False, db_default=False, help_text="whether it kept a service down until an alert came"
+    )
+    details = models.JSONField(null=True, help_text="see apps.assessments.lists.run_details")
 
     objects = VisibleManager()
 
@@ -171,3 +183,27 @@ class ListedResult(models.Model):
 
     def __str__(self) -> str:
         return f"test {self.test_id} in run {self.run_id}: {self.verdict}"
+
+
+class VersionOfList(models.Model):
+    """What a list and its application were from `since` until the next version. See `history`."""
+
+    test_list = models.ForeignKey(ListOfTests, models.CASCADE, related_name="versions", db_index=False)
+    since = models.DateTimeField()
+    application = models.TextField(help_text="its name")
+    environment = models.TextField()
+    objectives = models.JSONField(help_text="engine.experiment.objectives.Objectives")
+    services = models.JSONField(help_text="the key and the name of each")
+    tests = models.JSONField(help_text="the key, the title and the basis of each listed one")
+
+    objects = VisibleManager()
+
+    class Meta:
+        indexes = [models.Index(fields=["test_list", "since"], name="versions_of_list")]
+
+    def __str__(self) -> str:
+        return f"list {self.test_list_id} since {self.since:%Y-%m-%d %H:%M:%S}"
+
+    def equals(self, other: "VersionOfList | None") -> bool:
+        compared = ("application", "environment", "objectives", "services", "tests")
+        return other is not None and all(getattr(self, name) == getattr(other, name) for name in compared)

@@ -6,15 +6,16 @@ from datetime import datetime
 from functools import cache
 
 from django.db import transaction
-from django.db.models import F
+from django.db.models import F, Q
 
 from apps.accounts.visibility import everything
-from apps.assessments.lists import basis, proposals
+from apps.assessments.lists import basis, history, proposals, run_details
 from apps.assessments.lists.models import ListedResult, ListedTest, ListOfTests
-from apps.assessments.models import Assessment
+from apps.assessments.models import Assessment, Repeat
 from apps.experiments.models import ExperimentVersion
 from apps.runs.models import Figures, Run
 from apps.runs.results import result_of
+from apps.targets.hidden import as_team_of
 from engine.assessment import Plan
 from engine.assessment.lists import results, selection
 from engine.assessment.result import Report, ResultOfTest
@@ -51,6 +52,9 @@ def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None
             ListedResult.objects.update_or_create(
                 test=test, assessment=assessment, defaults=values, create_defaults=values | first
             )
+        stored = ListedResult.objects.filter(assessment=assessment)
+        stored.exclude(run=None).exclude(run_number=F("run")).update(details=None)  # a later run gave these
+        run_details.store_missing(stored)
 
 
 def _fill_first_list(
@@ -69,6 +73,7 @@ def _fill_first_list(
     ListedTest.objects.filter(pk__in=keys).update(
         state=ListedTest.State.LISTED, agreed=F("needed"), added_at=assessment.created_at
     )
+    history.note_change()
     if not test_list.settings:
         chosen = ("restart", "tipping_point", "locks", "like")
         test_list.settings = {name: value for name in chosen if (value := assessment.options.get(name))}
@@ -95,18 +100,30 @@ def store_run(run_id: int) -> None:
             return
         values = _columns(results.of_run(run.name, str(run.pk), result_of(run))) | {"at": _began(run)}
         present = basis.Present({test.test_list.entry_id for test in tests})
+        is_repeat = Repeat.objects.filter(Q(run=run) | Q(approval__run=run), number__gt=1).exists()
         for test in tests:
+            is_member = run.target_id in present.members[test.test_list.entry_id]
+            if not is_member and test.state != ListedTest.State.LISTED:
+                continue  # the experiment has moved to another application
+            own = values | {"text": "" if run.verdict == Verdict.HELD else _headline(run, test.test_list)}
             first = {"version": run.target_version, "basis": present.of_test(test, run.version, _began(run))}
             ListedResult.objects.update_or_create(
-                test=test, run=run, defaults=values, create_defaults=values | first
+                test=test, run=run, defaults=own, create_defaults=own | first | {"is_repeat": is_repeat}
             )
+        run_details.store_missing(ListedResult.objects.filter(run=run))
+
+
+def _headline(run: Run, test_list: ListOfTests) -> str:
+    """Returns the headline as the application's team reads it, or "" for a run of another team."""
+    with as_team_of(test_list.entry):
+        return str(run.headline) if run.target.team_id == test_list.entry.team_id else ""
 
 
 def store_earlier_runs(test: ListedTest) -> None:
     """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
     figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
     columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes", "certainty")
-    if not (rows := list(figures.values(*columns, "run__version", "run__target_version"))):
+    if not (rows := list(figures.values(*columns, "is_scheduled", "run__version", "run__target_version"))):
         return
     present = basis.Present([test.test_list.entry_id])
     version_of = cache(lambda key: ExperimentVersion.objects.defer("text").get(pk=key))
@@ -114,6 +131,8 @@ def store_earlier_runs(test: ListedTest) -> None:
         ListedResult(
             test=test,
             run_id=row["run"],
+            run_number=row["run"],
+            is_scheduled=row["is_scheduled"],
             at=row["at"],
             verdict=row["verdict"],
             recovery_time=_recovery_time(row),

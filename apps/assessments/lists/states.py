@@ -1,7 +1,7 @@
 """Gives each test its state. Every page, file and message takes the state from here."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import NamedTuple
@@ -10,8 +10,9 @@ from django.db.models import F, Max, Min, QuerySet, Window
 from django.db.models.functions import RowNumber
 from django.utils import timezone
 
-from apps.assessments.lists import basis
+from apps.assessments.lists import basis, history
 from apps.assessments.lists.models import ListedResult, ListedTest
+from engine.experiment.objectives import Objectives
 from engine.records.verdict import Verdict
 
 PASSED, FAILED, OUTDATED, NEVER_RUN = "passed", "failed", "outdated", "never-run"
@@ -45,6 +46,12 @@ class StateOfTest:
         return next((result for result in self.recent[-1:] if result.verdict == Verdict.UNKNOWN), None)
 
 
+class ApplicationAtMoment(NamedTuple):
+    members: set[int]
+    objectives: Objectives
+    tests: list[StateOfTest]
+
+
 class Version(NamedTuple):
     """A version of an application, with the times of its first and its latest result."""
 
@@ -54,23 +61,54 @@ class Version(NamedTuple):
 
 
 def of_tests(tests: Iterable[ListedTest], version: str = "") -> list[StateOfTest]:
-    """Returns the state of each test, with a fixed number of queries. Each test must have its `test_list` loaded.
+    """Returns the present state of each test, with a fixed number of queries. Each must have its `test_list` loaded.
 
     With `version`, only the results of that version count, and no later version outdates them.
     """
     if not (tests := list(tests)):
         return []
-    results = ListedResult._base_manager.filter(test__in=[test.pk for test in tests])
+    return _find_states(basis.Present({test.test_list.entry_id for test in tests}).of_tests(tests), version)
+
+
+def of_applications(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
+    """Returns the present states of the listed tests, by the key of each application's entry service."""
+    tests = ListedTest.objects.listed().filter(test_list__entry__in=list(entries)).select_related("test_list")
+    return _by_entry(of_tests(tests, version))
+
+
+def at_moment(entries: Collection[int], moment: datetime) -> dict[int, ApplicationAtMoment]:
+    """Returns the tests that each application had at this moment, each in the state that it had then."""
+    contents = history.contents_at(entries, moment)
+    bases = {test: own for content in contents.values() for test, own in content.bases.items()}
+    found = _by_entry(_find_states(bases, moment=moment))
+    return {
+        entry: ApplicationAtMoment(content.members, content.objectives, found[entry])
+        for entry, content in contents.items()
+    }
+
+
+def _by_entry(states: Iterable[StateOfTest]) -> dict[int, list[StateOfTest]]:
+    found = defaultdict(list)
+    for state in states:
+        found[state.test.test_list.entry_id].append(state)
+    return found
+
+
+def _find_states(
+    bases: Mapping[ListedTest, basis.Basis], version: str = "", moment: datetime | None = None
+) -> list[StateOfTest]:
+    """`bases` says what each test rested on at the `moment`, which is now unless it is given."""
+    if not bases:
+        return []
+    results = _results_before(moment).filter(test__in=[test.pk for test in bases])
     results = results.filter(version=version) if version else results
     recent, decided = _newest(results, RECENT), _newest(results.exclude(verdict=Verdict.UNKNOWN), 1)
-    present = basis.Present({test.test_list.entry_id for test in tests})
-    current = basis.current_versions(tests)
-    versions = {} if version else versions_of({test.test_list_id for test in tests})
+    versions = {} if version else versions_of({test.test_list_id for test in bases}, moment)
+    then = min(moment, timezone.now()) if moment else timezone.now()
 
     def why_outdated(test: ListedTest, result: ListedResult) -> str:
-        now = present.of_test(test, current.get(test.experiment_id))
         running = next(iter(versions.get(test.test_list_id, ())), None)
-        return basis.first_change(result.basis, now) or _why_too_old(result, running)
+        return basis.first_change(result.basis, bases[test]) or _why_too_old(result, running, then)
 
     def state_of(test: ListedTest) -> StateOfTest:
         result, why = next(iter(decided[test.pk]), None), ""
@@ -82,21 +120,16 @@ def of_tests(tests: Iterable[ListedTest], version: str = "") -> list[StateOfTest
             state = OUTDATED if (why := why_outdated(test, result)) else PASSED
         return StateOfTest(test, state, why, result, recent[test.pk])
 
-    return [state_of(test) for test in tests]
+    return [state_of(test) for test in bases]
 
 
-def of_applications(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
-    """Returns the states of the listed tests, by the key of each application's entry service."""
-    tests = ListedTest.objects.listed().filter(test_list__entry__in=list(entries)).select_related("test_list")
-    found = defaultdict(list)
-    for state in of_tests(tests, version):
-        found[state.test.test_list.entry_id].append(state)
-    return found
+def _results_before(moment: datetime | None) -> QuerySet[ListedResult]:
+    return ListedResult._base_manager.filter(at__lt=moment) if moment else ListedResult._base_manager.all()
 
 
-def versions_of(lists: Iterable[int]) -> dict[int, list[Version]]:
-    """Returns the versions that the results of each list name. The first is the one that runs now."""
-    named = ListedResult._base_manager.filter(test__test_list__in=list(lists)).exclude(version="")
+def versions_of(lists: Iterable[int], moment: datetime | None = None) -> dict[int, list[Version]]:
+    """Returns the versions that the results of each list name. The first is the one that runs now, or ran then."""
+    named = _results_before(moment).filter(test__test_list__in=list(lists)).exclude(version="")
     rows = named.values_list("test__test_list", "version").annotate(first=Min("at"), last=Max("at"))
     found = defaultdict(list)
     for key, *version in rows.order_by("-last"):
@@ -142,9 +175,9 @@ def _newest(results: QuerySet[ListedResult], number: int) -> dict[int, list[List
     return found
 
 
-def _why_too_old(result: ListedResult, running: Version | None) -> str:
+def _why_too_old(result: ListedResult, running: Version | None, moment: datetime) -> str:
     if running and result.version not in ("", running.name):
         return f"Tested on version {result.version}, and {running.name} runs now"
     if running and not result.version and result.at < running.first_at:
         return f"Tested before version {running.name}"
-    return f"Tested more than {MAX_AGE.days} days ago" if timezone.now() - result.at > MAX_AGE else ""
+    return f"Tested more than {MAX_AGE.days} days ago" if moment - result.at > MAX_AGE else ""

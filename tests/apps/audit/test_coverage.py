@@ -42,10 +42,10 @@ NOT_WATCHED = {  # the reason, and the models for which it holds
     "chaosboard measures or computes it.": """
         assessments.Source dashboard.Snapshot monitors.Bucket monitors.Certificate monitors.Incident
         monitors.IncidentSeries monitors.NodeBucket monitors.RoleChange monitors.Watch runs.Event runs.Figures
-        runs.Outcome assessments.ListedResult""",
+        runs.Outcome assessments.ListedResult assessments.VersionOfList""",
     "It tracks chaosboard's own work.": """
         assessments.Attempt assessments.Repeat assessments.UnreadRun monitors.Watcher notifications.Closing
-        notifications.Delivery notifications.Notice schedules.Slot weekly.Delivery""",
+        notifications.Delivery notifications.Notice schedules.KeptSkip schedules.Slot weekly.Delivery""",
     "It tracks sign-ins, which have entries of their own.": """
         axes.AccessAttempt axes.AccessAttemptExpiration axes.AccessFailureLog axes.AccessLog sessions.Session""",
     "It belongs to a library, and no page or command changes it.": """
