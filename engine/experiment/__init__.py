@@ -4,12 +4,12 @@ The document is the YAML of `docs/experiments.md`; `Experiment.from_dict` names 
 its place and what would be right, `to_dict` writes the same form back.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, cast
 
 from engine.clients import REGISTRY as CLIENTS
-from engine.experiment import _rates, _turns
+from engine.experiment import _rates, _turns, losses
 from engine.experiment.documents import AbortDocument, ExperimentDocument, LimitsDocument, SteadyStateDocument
 from engine.experiment.from_document import STEP_KEYS as STEP_KEYS
 from engine.experiment.from_document import ExperimentReader
@@ -71,8 +71,24 @@ class Experiment:
     def duration(self) -> float:
         """The seconds that a run lasts at most."""
         faults = max((step.at + step.duration for step in self.faults), default=0.0)
-        waits = max(len(self.faults), 1) if self.recovery.after_each else 1
+        waits = max(len(self.entries), 1) if self.recovery.after_each else 1
         return self.baseline + faults + _turns.longest_delay(self.faults) + waits * self.recovery.timeout
+
+    @property
+    def entries(self) -> tuple[Step, ...]:
+        """The faults as the document lists them, where a lost zone or host is one."""
+        return losses.entries(self.faults, self.target)
+
+    @property
+    def has_open_loss(self) -> bool:
+        """Whether it loses a zone or a host, and does not know yet which services have a node there."""
+        return any(map(losses.is_open, self.faults))
+
+    def with_lost_services(self, services: Iterable[Target]) -> "Experiment":
+        """Returns the experiment in which each open loss hits the `services` that have a node there. Raises BadInput."""
+        if not self.has_open_loss:
+            return self
+        return replace(self, faults=losses.resolve(self.faults, self.target, services))
 
     @property
     def fails_each_call(self) -> bool:
@@ -201,7 +217,7 @@ class Experiment:
                 **({"during": True} if s.during else {}),
                 s.kind: dump(s.fault),
             }
-            for s in self.faults
+            for s in self.entries
         ]
         if self.together:
             result["together"] = True

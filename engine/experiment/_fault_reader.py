@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from engine.experiment import losses
 from engine.experiment.parts import (
     Step,
 )
@@ -32,6 +33,7 @@ class FaultReader(Reader):
         for i, (where, item) in enumerate(self.items(raw, "faults")):
             if (step := self.step(item, where)) is None:
                 continue
+            self._check_loss(step, before, where)
             if step.service == target:
                 step = replace(step, service="")
             if step.service and step.until and step.until.new_leader:
@@ -51,6 +53,18 @@ class FaultReader(Reader):
                     self.bad(f"{where}.during", why)
             placed[where] = before = step
         return placed
+
+    def _check_loss(self, step: Step, before: Step | None, where: str) -> None:
+        """A lost zone or host happens once, and to all its services."""
+        is_loss = losses.is_open(step)
+        if is_loss and step.service:
+            self.bad(f"{where}.service", "This fault hits all services of the application. Remove `service`.")
+        if is_loss and step.rhythm:
+            why = f"This fault can't repeat. Remove `{step.rhythm.key}`, and add the fault several times."
+            self.bad(f"{where}.{step.rhythm.key}", why)
+        if step.during and (is_loss or (before and losses.is_open(before))):
+            why = "`during` does not work with a lost zone or host. Use `at` to make the faults overlap."
+            self.bad(f"{where}.during", why)
 
     def step(self, raw: object, where: str) -> Step | None:
         data = self.mapping(raw, where, ())

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 from engine import alerts as _alerts
 from engine.clients import sealed_options
 from engine.errors import BadInput, Problem, suggest
-from engine.experiment import _turns
+from engine.experiment import _turns, losses
 from engine.experiment._fault_reader import STEP_KEYS as STEP_KEYS
 from engine.experiment._fault_reader import FaultReader, in_time_order
 from engine.experiment.journey_reader import JourneyReader
@@ -113,13 +113,16 @@ class ExperimentReader(FaultReader):
         placed = self._steps_by_place(data.get("faults"), target)
         steps, recovery = in_time_order(placed), self.recovery(data.get("recovery", {}))
         for where, step in placed.items():
-            if inline and step.service not in {"", *(t.name for t in inline)}:
-                self.bad(f"{where}.service", f"{step.service!r} is not described under `targets`")
+            for part in losses.split([step], target) if inline else ():
+                if part.service not in {"", *(t.name for t in inline)}:
+                    self.bad(f"{where}.service", f"{part.service!r} is not described under `targets`")
             if step.during and not recovery.after_each:
                 self.bad(
                     f"{where}.during",
                     "This setting needs `recovery.after_each`. Turn that on, or use `at` to make the faults overlap.",
                 )
+        if recovery.after_each:
+            steps = _turns.timed(steps, recovery.stable)
         result = make(
             name=name,
             target=target,
@@ -127,7 +130,7 @@ class ExperimentReader(FaultReader):
             steady_state=steady,
             workload=self.workload(data.get("workload")),
             baseline=self.seconds(data, "baseline", "", 10.0),
-            faults=_turns.timed(steps, recovery.stable) if recovery.after_each else steps,
+            faults=losses.split(steps, target),
             together=self.yes_no(data.get("together"), "together"),
             seed=self.seed(data.get("seed")),
             recovery=recovery,

@@ -61,10 +61,23 @@ class Renaming:
         service = str(step.get("service") or "").strip()
         nodes = partial(self._nodes, "" if service == target else service)
         parameters = partial(
-            _changed, to=self._destination, nodes=nodes, links=nodes, topology=partial(_topology, nodes)
+            _changed,
+            to=self._destination,
+            nodes=nodes,
+            links=nodes,
+            topology=partial(_topology, nodes),
+            services=self._services,
         )
         kinds = {kind: parameters for kind in step if kind not in STEP_KEYS and isinstance(step[kind], dict)}
         return _changed(step, service=self._service, **kinds)
+
+    def _services(self, names: object) -> object:
+        """Several services may be written as one text with commas."""
+        if isinstance(names, str) and "," in names:
+            before = [name.strip() for name in names.split(",")]
+            after = [str(self._service(name)) for name in before]
+            return names if after == before else ", ".join(after)
+        return _each(self._service)(names)
 
     def _destination(self, to: object) -> object:
         """Leaves a destination with addresses of its own as it is."""

@@ -12,6 +12,7 @@ from engine.experiment.tolerance import Comparison, Tolerance
 from engine.experiment.until import Until
 from engine.faults import Fault
 from engine.faults.links import link_faults
+from engine.faults.shared.loss import Loss
 from engine.formats.json_object import Json
 from engine.probes import Probe
 from engine.probes.checks import advertised_addresses
@@ -114,6 +115,11 @@ class Step:
     service: str = ""  # whose nodes it hits; the target if empty
     during: bool = False  # it begins while the step before it is active
     victim: Target | None = field(default=None, compare=False)  # the service that `service` names
+    loss: Loss | None = None  # the lost zone or host of which it is the part in one service
+
+    def goes_with(self, other: "Step") -> bool:
+        """Returns whether both are the same step, or parts of the same loss."""
+        return self is other or (self.loss is not None and self.loss is other.loss)
 
     def service_in(self, target: Target) -> Target:
         """Returns the service that the fault hits in an experiment on `target`. Raises Refused if that is unknown."""
@@ -124,14 +130,18 @@ class Step:
         return self.victim
 
     def naming_service(self, line: str) -> str:
-        """Adds the service to a description of the fault, unless that is the target."""
-        return f"{line} in {self.service}" if self.service else line
+        """Adds the service to a description of the fault, unless that is the target. A part also names its loss."""
+        line = f"{line} in {self.service}" if self.service else line
+        return f"lose {self.loss.place}: {line}" if self.loss else line
 
     def announced(self, target: Target) -> str:
         """Describes the fault before its nodes are chosen."""
         if self.service and not (self.victim and self.victim.nodes):
             return self.naming_service(self.fault.line(self.fault.nodes))
-        return self.naming_service(self.fault.announced(self.service_in(target)))
+        service = self.service_in(target)
+        if self.loss and (nodes := self.loss.place.nodes_of(service)):
+            return self.naming_service(self.fault.line_on([node.name for node in nodes], nodes))
+        return self.naming_service(self.fault.announced(service))
 
     def windows(self, dice: random.Random) -> list[tuple[float, float]]:
         """The (start, duration) of each period in which the fault is active, in seconds after the baseline."""

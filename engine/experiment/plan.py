@@ -7,7 +7,7 @@ from itertools import islice
 
 from engine.drivers.shared import backends as _backends
 from engine.errors import BadInput, EngineError, Problem
-from engine.experiment import Experiment, Step, _turns, destinations, links
+from engine.experiment import Experiment, Step, _turns, destinations, links, losses
 from engine.experiment.compatibility import client_for, probe_problems
 from engine.experiment.timing import Moments
 from engine.formats.text import count
@@ -100,6 +100,7 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
     problems = problems_of(experiment, target)
     if problems:
         raise BadInput(problems)
+    experiment = experiment.with_lost_services([*experiment.targets, target])
     seed = experiment.seed or seed
     start = experiment.baseline
     end = start + max((s.at + s.duration for s in experiment.faults), default=0.0)
@@ -118,9 +119,9 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
 def notes(experiment: Experiment, target: Target) -> list[str]:
     """Names what the faults would take on this host. No event has these sentences, since they contain paths."""
     steps = destinations.bound(experiment).faults
-    return list(
-        dict.fromkeys(note for step in steps for note in step.fault.plan_notes(step.service_in(target)))
-    )
+    found = [note for step in steps for note in step.fault.plan_notes(step.service_in(target))]
+    services = [target, *experiment.targets, *(step.service_in(target) for step in steps)]
+    return list(dict.fromkeys([*found, *losses.notes(steps, services)]))
 
 
 def plug_ins(experiment: Experiment, *services: Target) -> list[str]:
@@ -141,6 +142,8 @@ def _planned(
 ) -> list[PlannedStep]:
     names = {node.name for node in target.nodes}
     nodes = tuple(n for n in step.fault.nodes if n in names)
+    if step.loss:
+        nodes = tuple(node.name for node in step.loss.place.nodes_of(target))
     line = step.announced(target)
     line += ", during the previous fault" if step.during else ""
     line += f", until {step.until.text()}" if step.until else ""
@@ -170,6 +173,10 @@ def _planned(
 
 def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
     """Why it is impossible on `target`: no client for the workload; blast radius, capability, cap, overlap."""
+    try:
+        experiment = experiment.with_lost_services([*experiment.targets, target])
+    except BadInput as error:
+        return list(error.problems)
     problems = _missing_extras(experiment, target) + _workload_problems(experiment, target)
     problems += probe_problems(experiment, target) + destinations.problems(experiment)
     by_service: dict[str, dict[int, Step]] = {}
@@ -183,7 +190,7 @@ def problems_of(experiment: Experiment, target: Target) -> list[Problem]:
             problems.append(Problem("", f"Can't target {service.name}: {why}"))
         else:
             problems += _fault_problems(experiment, steps, service)
-    return problems
+    return losses.at_entries(problems, experiment.faults, experiment.target)
 
 
 def _why_no_faults(step: Step, target: Target) -> str:

@@ -9,7 +9,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from engine.experiment import Step
+from engine.experiment import Step, losses
 from engine.experiment.reader import shown
 from engine.formats.text import count, join
 from engine.records.verdict import Verdict, worst
@@ -29,6 +29,8 @@ class Try:
 def why_not_searchable(faults: Schedule) -> str:
     if any(step.during for step in faults):
         return "A search reorders and removes faults, so it does not support `during`. Use `at` to make the faults overlap."
+    if any(step.loss or losses.is_open(step) for step in faults):
+        return "A search reorders and removes faults, so it does not support a lost zone or host. Use `kill` instead."
     return ""
 
 

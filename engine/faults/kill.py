@@ -29,7 +29,7 @@ class Kill(Fault):
     keep_down: bool = param(False, help="Prevent a restart by the supervisor until the fault ends.")
 
     asks: ClassVar[str] = "restart"
-    needs: ClassVar[type] = CanKill
+    needs: ClassVar[Needs] = CanKill
     measures: ClassVar[str] = "whether the process has ended"
     ends_by_record: ClassVar[bool] = True
     continuous: ClassVar[bool] = True

@@ -16,7 +16,7 @@ from engine.errors import EngineError, NodeNotStarted, Refused
 from engine.experiment import Experiment
 from engine.faults import Selection
 from engine.judge.result import lateness
-from engine.run.injection import fault_texts, overlaps, victims
+from engine.run.injection import fault_texts, losses, overlaps, victims
 from engine.run.injection.preparer import LOOK_INTERVAL, Preparer, time_limit
 from engine.run.injection.readiness import Readiness
 from engine.run.injection.sampler import Sampler
@@ -142,7 +142,7 @@ class Injector(Preparer):
         if window.step.fault.sequential:
             window.work = [self._pool.submit(self._inject_one_by_one, window)]
         else:
-            lasts = window.seconds + undo.LEASE
+            lasts = window.seconds + undo.LEASE + (losses.SPARE_TIME if window.step.loss else 0.0)
             window.work = [
                 self._pool.submit(self._inject, window, record, lasts) for record in window.records
             ]
@@ -190,7 +190,11 @@ class Injector(Preparer):
             raise errors[0] if isinstance(errors[0], EngineError) else EngineError(str(errors[0]))
         window.begin_later(_delay_of_effect(window.work))
         self._keep_gaps_after(window)
-        if not window.step.fault.sequential:
+        if window.step.loss:
+            window.records = [future.result() for future in window.work]
+            active = [part for part in self.parts_of(window) if part.state == "active"]
+            losses.hold_together(self.state, [window, *active])
+        elif not window.step.fault.sequential:
             self._settle_end(window)
         services = [*self.services, *filter(None, [window.step.destination])]
         self._socket_watches[window.id] = SocketWatch(window.step.fault, self.service_of(window), services)
@@ -213,13 +217,17 @@ class Injector(Preparer):
         if window is None or window.state != "active":
             raise Refused("The fault is not active." if window else f"Unknown fault {id}.")
         end = window.ends + int(seconds * 1e9)
-        if why := next((why for r in window.records if (why := undo.why_not_extend(r))), ""):
+        parts = self.parts_of(window)
+        if any(part.state != "active" for part in parts):
+            raise Refused("The fault is not active on all its nodes.")
+        if why := next((why for part in parts for r in part.records if (why := undo.why_not_extend(r))), ""):
             raise Refused(f"{window.line} cannot be extended: {why}")
         if any(self.due_at(planned) < end for planned in self.upcoming()):
             raise Refused("The extension would overlap the next fault.", "Request a shorter extension.")
-        window.records = [undo.extend(self.state, r, seconds) for r in window.records]
-        window.ends = end
-        window.seconds += seconds
+        for part in parts:
+            part.records = [undo.extend(self.state, r, seconds) for r in part.records]
+            part.ends = end
+            part.seconds += seconds
         return window
 
     def _note_early_ends(self, window: FaultWindow) -> None:
@@ -280,6 +288,7 @@ class Injector(Preparer):
                 self._why_wrong_victim(window)
                 or window.why_not_held()
                 or bypassed_by_unix_socket
+                or losses.why_not_whole(window, self.parts_of(window))
                 or overlaps.why_apart(self, window)
                 or self._shortfall_of_step(window)
             )

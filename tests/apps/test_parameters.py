@@ -102,8 +102,9 @@ def test_a_form_complains_in_the_same_words() -> None:
 def test_every_plug_in_can_be_drawn_and_read_back_unchanged(cls: type) -> None:
     form = forms.Form()
     form.fields.update(parameters.form_fields(cls, "p"))
-    shown = {name: form[name].value() for name in form.fields}
+    example = getattr(cls, "example", {})
+    shown = {name: form[name].value() for name in form.fields} | {f"p-{k}": v for k, v in example.items()}
     if all(shown[name] for name, field in form.fields.items() if field.required):
-        assert build(cls, parameters.collect(cls, "p", shown)) == build(cls, {})
+        assert build(cls, parameters.collect(cls, "p", shown)) == build(cls, example)
     assert form.as_p()
     assert parameters.schema(cls)["properties"].keys() == {name.removeprefix("p-") for name in form.fields}

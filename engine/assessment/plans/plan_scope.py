@@ -188,7 +188,8 @@ class Scope:
     def experiment(self, document: Json) -> Experiment:
         """Parses the document as its run will, with stored journeys and the faults' destinations. Raises BadInput."""
         known = list(self.known.values())
-        return destinations.bound(journeys.with_all_journeys(Experiment.from_dict(document), known), known)
+        experiment = Experiment.from_dict(document).with_lost_services(known)
+        return destinations.bound(journeys.with_all_journeys(experiment, known), known)
 
     def renamed(self, document: Json) -> dict[str, str]:
         """Maps a journey's name in the runs of this experiment document to its name in the plan, if the two differ."""

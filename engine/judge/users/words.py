@@ -3,6 +3,7 @@
 from collections.abc import Collection
 
 from engine import faults
+from engine.experiment import Step
 from engine.formats import text
 from engine.judge.clusters.leadership import leaders
 from engine.judge.journey_outcomes import journey_words
@@ -33,7 +34,18 @@ MIN_DELAY, MIN_DELAY_SHARE = (
 
 def fault_of(run: Recording, fault: Fault) -> faults.Fault | None:
     """Returns the fault as the experiment has it, with its parameters."""
-    steps = {f"f{i}": step.fault for i, step in enumerate(run.experiment.faults)}
+    step = _step_of(run, fault)
+    return step.fault if step else None
+
+
+def lost_place(run: Recording, fault: Fault) -> str:
+    """Returns the zone or host of whose loss the fault is a part, as in `zone a`, or else ""."""
+    step = _step_of(run, fault)
+    return str(step.loss.place) if step and step.loss else ""
+
+
+def _step_of(run: Recording, fault: Fault) -> Step | None:
+    steps = {f"f{i}": step for i, step in enumerate(run.experiment.faults)}
     return steps.get(fault.id.partition(".")[0])
 
 
@@ -80,6 +92,8 @@ def _nodes_of(run: Recording, fault: Fault) -> list[Node]:
 
 
 def words_of(run: Recording, fault: Fault) -> FaultWords:
+    if place := lost_place(run, fault):
+        return FaultWords(f"{place} lost", f"while {place} was lost", place, True)
     planned = fault_of(run, fault)
     to = planned.destination if planned else None
     name = fault.service or run.target.name

@@ -55,6 +55,7 @@ def run(arguments: Any) -> int:
     if arguments.services:
         definition = _add_services(definition, arguments.services)
     target = service_of(definition)
+    definition = definition.with_lost_services(map(drivers.find, definition.targets))
     if arguments.dry_run:
         needs_leader = any(step.fault.needs_leader() for step in definition.faults if not step.service)
         watching = with_found_nodes(definition).watching(definition.watched_targets)

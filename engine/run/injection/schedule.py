@@ -169,16 +169,22 @@ class Schedule:
     @property
     def held(self) -> int:
         """The number of steps that still wait for the recovery from the step before them."""
-        return len({id(window.step) for window in self.windows if window.held})
+        return len({id(window.step.loss or window.step) for window in self.windows if window.held})
 
     def release(self, began: int) -> None:
         """Lets the next step that waits for its turn begin now. `began` is the start of the fault phase, in monotonic ns."""
         waiting = [window for window in self.windows if window.held]
+        elapsed = (now_ns() - began) / 1e9
         for window in waiting:
-            if window.step is waiting[0].step:
+            if window.step.goes_with(waiting[0].step):
                 window.held = False
-                elapsed, planned_start = (now_ns() - began) / 1e9, window.step.at
-                window.start += elapsed - planned_start
+                window.start += elapsed - window.step.at
+
+    def parts_of(self, window: FaultWindow) -> list[FaultWindow]:
+        """Returns the windows of the same lost zone or host, which end together, or else only this one."""
+        if not window.step.loss:
+            return [window]
+        return [other for other in self.windows if other.step.goes_with(window.step)]
 
     def may_end_early(self) -> list[FaultWindow]:
         """Returns the active faults whose end conditions (`until`) must be checked now."""
@@ -186,8 +192,9 @@ class Schedule:
         def awaits_conditions(window: FaultWindow) -> bool:
             if nested := self.windows_during(window):
                 return nested[0].held  # the nested fault still waits for these conditions
+            parts = self.parts_of(window)  # the first one speaks for all
             is_extended_by_user = window.seconds != window.planned
-            return not is_extended_by_user
+            return window is parts[0] and all(p.state == "active" for p in parts) and not is_extended_by_user
 
         return [w for w in self.windows if w.state == "active" and w.step.until and awaits_conditions(w)]
 
@@ -196,7 +203,8 @@ class Schedule:
         if self.windows_during(window):
             self.release(self._phase_began)
         else:
-            window.end_now()
+            for part in self.parts_of(window):
+                part.end_now()
 
     def planned_overlaps(self, window: FaultWindow) -> list[tuple[FaultWindow, float]]:
         """Returns the faults that the plan has active together with this one, each with the seconds that they share.

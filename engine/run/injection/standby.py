@@ -27,7 +27,8 @@ class Standby:
     def load(self, schedule: Schedule, meanwhile: Callable[[], None]) -> None:
         """Returns when the actors stand by, and calls `meanwhile` now and then."""
         loaded: list[str] = []
-        for window in sorted(filter(schedule.planned_overlaps, schedule.windows), key=lambda w: w.start):
+        overlapping = (w for w in schedule.windows if w.step.loss or schedule.planned_overlaps(w))
+        for window in sorted(overlapping, key=lambda w: w.start):
             count = _count_actors(window.step.fault, schedule.service_of(window))
             marks = [uuid.uuid4().hex for _ in range(min(count, MAX_ACTORS - len(loaded)))]
             self._marks[window.id], self._unused[window.id] = marks, list(marks)

@@ -110,6 +110,9 @@ class RunParts:
         target = drivers.find(anchored(pin_refusal(target)))
         services, watched = [*map(pin_refusal, services)], [*map(pin_refusal, watched)]
         target = unused_addresses.dropped(experiment, target)
+        if experiment.has_open_loss:
+            others = {s.name: s for s in (*experiment.targets, *services, *watched) if s.name != target.name}
+            experiment = experiment.with_lost_services([target, *map(_with_nodes, others.values())])
         with_faults = experiment.fault_services
         to_watch = (*(s for s in services if s.name in with_faults), *watched, *experiment.watched_targets)
         found = (journeys.sealed(_with_nodes(anchored(s) if s.name in with_faults else s)) for s in to_watch)

@@ -35,10 +35,10 @@ REQUIRED = {
 @pytest.mark.parametrize("name", FAULTS.names())
 def test_a_failed_run_has_a_finding_with_any_fault_and_no_optional_parameter(name):
     cls, record = FAULTS.get(name), ordinary_runs.record("kill")
-    fault = build(
-        cls,
-        {each.name: REQUIRED[each.name] for each in parameters(cls) if each.required or each.name == "undo"},
-    )
+    needed = {
+        each.name: REQUIRED[each.name] for each in parameters(cls) if each.required or each.name == "undo"
+    }
+    fault = build(cls, needed or getattr(cls, "example", {}))
     steps = tuple(replace(step, kind=name, fault=fault) for step in record.experiment.faults)
     result = replace(record.result, faults=tuple(replace(each, name=name) for each in record.result.faults))
     record = replace(record, result=result, experiment=replace(record.experiment, faults=steps))

@@ -54,6 +54,7 @@ OF_OPEN_CONNECTIONS = ("half-open", "disconnect")
 MESH = {"resource": {"kind": "PodChaos", "spec": {"action": "pod-failure"}}}
 SCENES = {
     "kill": Scene("process", r"pid \d+"),
+    "lose": Scene("process", r"pid \d+", {"zone": "a", "services": ["web"]}),
     "stop": Scene("process", r"pid \d+"),
     "pause": Scene("process", r"pid \d+"),
     "restart": Scene("process", r"pid \d+"),
@@ -147,7 +148,7 @@ def _experiment(name: str, service: Json, lasts: str, params: Json) -> Experimen
 def emptied(name: str, service: Json, params: Json) -> Json:
     """The result of a whole run in which `inject` does nothing."""
     experiment = _experiment(name, service, "300ms", params)
-    with mock.patch.object(REGISTRY.get(name), "inject", return_value=None):
+    with mock.patch.object(REGISTRY.get(experiment.faults[0].kind), "inject", return_value=None):
         result = runner.run(
             experiment,
             experiment.targets[0],

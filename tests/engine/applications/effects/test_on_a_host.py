@@ -14,4 +14,4 @@ pytestmark = [pytest.mark.systems, needs_root]
 class TestProcess(Sweep):
     @pytest.fixture
     def service(self, web: Json) -> Json:
-        return {"name": "web", "kind": "http", "nodes": [web]}
+        return {"name": "web", "kind": "http", "nodes": [web | {"zone": "a"}]}

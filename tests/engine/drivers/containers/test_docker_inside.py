@@ -256,7 +256,7 @@ OFFERED = [
     for name, fault in FAULTS
     if name not in NEED_NAME_SERVER
     # These need a whole run, as in tests/engine/applications/effects/test_in_a_container.py.
-    and name not in ("power-failure", "disk-stall")
+    and name not in ("power-failure", "disk-stall", "lose")
     and any(
         all(map(driver.offers, way))
         for way in ways_of(fault.needs)

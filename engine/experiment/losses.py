@@ -1,0 +1,120 @@
+"""The loss of a zone or a host: one entry of a document, and one step for each service that has a node there.
+
+These steps are its parts. They are ordinary faults that follow each other in the list, and share their `loss`.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from itertools import groupby
+from typing import cast
+
+from engine.errors import BadInput, Problem
+from engine.experiment.parts import Step
+from engine.faults import REGISTRY as FAULTS
+from engine.faults import Fault, named
+from engine.faults.shared.loss import Loss
+from engine.formats.json_object import Json
+from engine.formats.text import count, join
+from engine.parameters import build, dump
+from engine.records.causes import Reason, cause_of
+from engine.target import Target
+
+MAX_NAMED = 8  # nodes in a sentence
+
+
+def is_open(step: Step) -> bool:
+    """Returns whether the step is a loss whose services are not known yet."""
+    return isinstance(step.fault, Loss)
+
+
+def split(steps: Iterable[Step], target: str) -> tuple[Step, ...]:
+    """Returns the steps with the parts of each loss that names its services."""
+    return tuple(part for step in steps for part in _parts_of(step, target))
+
+
+def _parts_of(step: Step, target: str) -> list[Step]:
+    loss = step.fault
+    if not (isinstance(loss, Loss) and loss.services):
+        return [step]
+    kind, fault = loss.part()
+    return [
+        replace(step, kind=kind, fault=fault, service="" if name == target else name, loss=loss)
+        for name in sorted(loss.services, key=lambda name: name != target)
+    ]
+
+
+def split_entries(entries: Iterable[Json], target: str) -> list[Json]:
+    """Does the same as `split` to the `faults` of a document that was accepted."""
+    parts = []
+    for entry in entries:
+        name = next((key for key in entry if hasattr(named(key), "part")), "")
+        if not (name and entry[name].get("services")):
+            parts.append(entry)
+            continue
+        timing = {key: value for key, value in entry.items() if key != name}
+        for step in _parts_of(Step(0.0, 0.0, name, build(FAULTS.get(name), entry[name])), target):
+            parts.append(timing | ({"service": step.service} if step.service else {}))
+            parts[-1][step.kind] = dump(step.fault)
+    return parts
+
+
+def resolve(steps: Sequence[Step], target: str, services: Iterable[Target]) -> tuple[Step, ...]:
+    """Splits each open loss among those `services` that have a node in its place. Raises BadInput if none has."""
+    known = {service.name: service for service in services}
+    resolved, problems = list(entries(steps, target)), []
+    for i, step in enumerate(resolved):
+        if isinstance(loss := step.fault, Loss) and not loss.services:
+            if names := sorted(name for name, service in known.items() if loss.place.nodes_of(service)):
+                resolved[i] = replace(step, fault=loss.with_services(names))
+            else:
+                refusal = loss.place.refusal_for(known.values())
+                problems.append(Problem(f"faults.{i}.{step.kind}.{loss.place.kind}", str(refusal)))
+    if problems:
+        raise BadInput(problems)
+    return split(resolved, target)
+
+
+def _by_entry(steps: Sequence[Step]) -> list[list[Step]]:
+    groups = groupby(enumerate(steps), key=lambda pair: id(pair[1].loss) if pair[1].loss else -pair[0])
+    return [[step for _, step in group] for _, group in groups]
+
+
+def entries(steps: Sequence[Step], target: str) -> tuple[Step, ...]:
+    """Returns one step for each entry of the document, so that a loss stands in place of its parts."""
+    return tuple(_joined(parts, target) for parts in _by_entry(steps))
+
+
+def _joined(parts: Sequence[Step], target: str) -> Step:
+    if (loss := parts[0].loss) is None:
+        return parts[0]
+    whole = cast(Fault, loss.with_services([part.service or target for part in parts]))
+    return replace(
+        parts[0], kind=FAULTS.name_of(type(whole)), fault=whole, service="", victim=None, loss=None
+    )
+
+
+def at_entries(problems: Iterable[Problem], steps: Sequence[Step], target: str) -> list[Problem]:
+    """Moves each problem of a step to the entry of the document that the step comes from."""
+    origins = [(i, step) for i, parts in enumerate(_by_entry(steps)) for step in parts]
+    placed = []
+    for problem in problems:
+        if problem.where.startswith("faults."):
+            head, number, *rest = problem.where.split(".")
+            i, step = origins[int(number)]
+            if step.loss:
+                rest = [_joined([step], target).kind]
+                why = f"Can't lose {step.loss.place} in {step.service or target}: "
+                problem = replace(problem, message=Reason(why + problem.message, cause_of(problem.message)))
+            problem = replace(problem, where=".".join([head, str(i), *rest]))
+        placed.append(problem)
+    return placed
+
+
+def notes(steps: Sequence[Step], services: Iterable[Target]) -> list[str]:
+    """Names the nodes that a loss of a zone leaves alone only because their zone is unknown."""
+    if not any(step.loss and step.loss.place.kind == "zone" for step in steps):
+        return []
+    names = list(dict.fromkeys(node.name for each in services for node in each.nodes if not node.zone))
+    if len(names) > MAX_NAMED:
+        names[MAX_NAMED:] = [count(len(names) - MAX_NAMED, "more node")]
+    return [f"Nodes without a zone get no fault: {join(names)}."] if names else []
