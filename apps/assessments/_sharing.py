@@ -17,7 +17,7 @@ TABLE: Table = {
     ),
     result.ResultOfTest: Fields(
         "service dependency question title verdict run findings is_answered recovery_time has_recovered lost "
-        "written lost_for needed_rollback",
+        "written lost_for needed_rollback misses_rto",
         signed_in="text link",
     ),
     result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),
@@ -60,7 +60,7 @@ TABLE: Table = {
     plan_parts.Plan: Fields(
         "entry steps not_tested duration services journeys repairs fail_on shortest longest "
         "time_limit unlisted full restarts refused_restarts widest_first fallbacks budget has_baseline verifies "
-        "store is_list experiments"
+        "store is_list experiments objectives"
     ),
     plan_parts.Step: Fields(
         "key service dependency questions document duration title callers warning journeys "
@@ -75,7 +75,7 @@ TABLE: Table = {
     plan_parts.FullPlan: Fields("steps not_tested repairs"),
     plan_parts.Options: Fields(
         "only tipping_point restart max_durations fail_on quick calls known budget has_baseline verifies "
-        "allow_data_loss like test_data max_lost_writes locks also max_wait stateless",
+        "allow_data_loss like test_data objectives locks also max_wait stateless",
         signed_in="failover_command",
     ),
     plan_parts.StoreSetup: Fields(

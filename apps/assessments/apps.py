@@ -10,6 +10,7 @@ class AssessmentsConfig(AppConfig):
     def ready(self) -> None:
         from apps.assessments import course, finding_list, keeping, services
         from apps.assessments.lists import history, joining, results, run_details
+        from apps.assessments.steps import experiments
         from apps.audit.models import Entry
         from apps.deletions import ON_UNDO
         from apps.experiments.as_tests import ADD_TO_LIST
@@ -23,6 +24,7 @@ class AssessmentsConfig(AppConfig):
 
         ON_ASSESSMENT.append(services.follow_approval)
         BEFORE_RUN.append(finding_list.adjust)
+        BEFORE_RUN.append(experiments.add_objectives)
         ON_VERDICT.append(results.store_run)  # before the findings end the run's Verify fix
         ON_VERDICT.append(finding_list.store)
         ON_SAVE.append(joining.follow_save)

@@ -20,7 +20,6 @@ from apps.targets.seen import seen_calls
 from apps.targets.services import all_named, complete, needed_by
 from engine.assessment import NotTested, Options, Plan, Step
 from engine.assessment.cluster import failover_command
-from engine.assessment.cluster import planning as of_store
 from engine.assessment.plans import data_loss, planning
 from engine.errors import BadInput, Fix, Problem, Refused
 from engine.experiment import Experiment
@@ -156,8 +155,8 @@ class _Scope:
         max_durations = {
             row.name: row.environment.max_duration for row in rows if row.environment.max_duration
         }
-        is_store = of_store.is_store(services[self._entry.name])
-        max_lost_writes = objectives.of_service(self._entry).max_lost_writes if is_store else 0
+        with visibility.everything():  # another team's service may hold them
+            limits = objectives.of_application(self._entry)
 
         def allow(document: Json) -> None:
             self._refuse_forbidden_step(document)
@@ -167,7 +166,7 @@ class _Scope:
         plan = planning.plan(
             services[self._entry.name],
             list(services.values()),
-            options=replace(options, max_durations=max_durations, max_lost_writes=max_lost_writes or 0),
+            options=replace(options, max_durations=max_durations, objectives=limits),
             allow=allow,
             rehearse=rehearse and _are_reachable(rows),
             calls=[call.to_engine() for call in calls if self._is_call_to_plan(call)],

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Annotated, NamedTuple
 
 from engine import faults
+from engine.experiment.objectives import Objectives
 from engine.experiment.until import Until
 from engine.faults import DataWarning, FaultTrait
 from engine.formats import units
@@ -142,7 +143,7 @@ class Options(JsonObject):
     test_data: Annotated[bool, "false to write nothing to a store, which leaves only its health checks"] = (
         True
     )
-    max_lost_writes: Annotated[int, "that the objective of a store allows in one failure"] = 0
+    objectives: Annotated[Objectives, "of the application"] = field(default_factory=Objectives)
     locks: Annotated[bool, "also test whether a lock in a store can have two holders"] = False
     failover_command: Annotated[str, "fails a managed store over, and is then the only fault"] = ""
     also: Annotated[tuple[str, ...], "questions that run only if they are selected, beside the others"] = ()
@@ -407,6 +408,12 @@ class Plan(JsonObject):
     experiments: Annotated[
         tuple[Step, ...], "the saved experiments of that list. They run after `steps`"
     ] = ()
+    objectives: Annotated[Objectives, "that its questions are judged by"] = field(default_factory=Objectives)
+
+    def __post_init__(self) -> None:
+        """The plans of earlier releases have only the objective of a store."""
+        if not self.objectives and self.store and self.store.max_lost_writes:
+            object.__setattr__(self, "objectives", Objectives(max_lost_writes=self.store.max_lost_writes))
 
     @property
     def all_steps(self) -> tuple[Step, ...]:

@@ -412,6 +412,7 @@ class ResultOfTest(JsonObject):
         float | None, "from the first lost write to the last; 0 without a loss, null if unknown"
     ] = None
     needed_rollback: Annotated[bool, "whether the outage lasted until chaosboard ended the fault"] = False
+    misses_rto: Annotated[bool, "of a question: whether it fails for its recovery time"] = False
 
     @property
     def place(self) -> Place:

@@ -10,10 +10,12 @@ from typing import Any, cast
 
 from engine.clients import REGISTRY as CLIENTS
 from engine.experiment import _rates, _turns, losses
+from engine.experiment import objectives as _objectives
 from engine.experiment.documents import AbortDocument, ExperimentDocument, LimitsDocument, SteadyStateDocument
 from engine.experiment.from_document import STEP_KEYS as STEP_KEYS
 from engine.experiment.from_document import ExperimentReader
 from engine.experiment.load import LoadCommand
+from engine.experiment.objectives import Objectives
 from engine.experiment.parts import COMPARED_LIMITS, COUNT_LIMITS, DURATION_LIMITS, Surge
 from engine.experiment.parts import DEPENDENTS as DEPENDENTS
 from engine.experiment.parts import AbortCondition as AbortCondition
@@ -61,6 +63,27 @@ class Experiment:
     pace: Pace | None = None
     exited: str = ""  # `remember` how to start its nodes, or also `start` those that have exited since
     burst: str = ""  # `jobs` or `requests`, which extra passes keep in progress when a fault begins
+    objectives: Objectives = field(default_factory=Objectives)  # those of its application
+
+    @property
+    def tests_rto(self) -> bool:
+        """Whether a fault stays until users have recovered. They must then recover without the rollback."""
+        return any(step.until and step.until.recovered for step in self.faults)
+
+    @property
+    def has_user_limits(self) -> bool:
+        return self.expect.has_user_limits or self.tests_rto
+
+    @property
+    def limits(self) -> Objectives:
+        """Its own limits on the users' recovery time and on data loss, or else the objectives."""
+        loss = self.expect.loss or self.objectives
+        # A test of alerts keeps a service down on purpose, and an assessment judges each of its faults by itself.
+        is_exempt = (
+            self.expect.limits_recovery or self.expect.is_about_alerts or self.exited or not self.faults
+        )
+        rto = self.objectives.rto if self.tests_rto or not is_exempt else None
+        return replace(loss, rto=self.expect.users_recover_within or rto)
 
     @property
     def rate_factor(self) -> float:
@@ -236,6 +259,8 @@ class Experiment:
         expect = _expect_to_dict(self.expect)
         if expect:
             result["expect"] = expect
+        if self.objectives:
+            result["objectives"] = _objectives.write(self.objectives)
         return result
 
 

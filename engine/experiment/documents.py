@@ -28,6 +28,7 @@ class LimitsDocument(TypedDict, total=False):
     availability: str
     p99: str
     lost_writes: int
+    lost_for: str
     linearizable: bool
     exclusive_lock: bool
     isolation: str
@@ -85,6 +86,7 @@ class ExperimentDocument(TypedDict, total=False):
     recovery: Json  # timeout, stable, after_each, redelivery
     abort_when: list[AbortDocument]
     expect: LimitsDocument
+    objectives: Json  # rto, rpo, max_lost_writes
     journeys: list[Json]
     load: Json
     stored_journeys: bool

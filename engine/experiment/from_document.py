@@ -9,10 +9,12 @@ from engine import alerts as _alerts
 from engine.clients import sealed_options
 from engine.errors import BadInput, Problem, suggest
 from engine.experiment import _turns, losses
+from engine.experiment import objectives as _objectives
 from engine.experiment._fault_reader import STEP_KEYS as STEP_KEYS
 from engine.experiment._fault_reader import FaultReader, in_time_order
 from engine.experiment.journey_reader import JourneyReader
 from engine.experiment.load import LoadCommand
+from engine.experiment.objectives import Objectives
 from engine.experiment.parts import (
     ALERT_LIMITS,
     COMPARED_LIMITS,
@@ -75,6 +77,7 @@ class ExperimentReader(FaultReader):
         "pace",
         "exited",
         "burst",
+        "objectives",
     )
 
     def experiment(self, raw: object, make: Callable[..., T]) -> T:
@@ -145,10 +148,15 @@ class ExperimentReader(FaultReader):
             pace=None if data.get("pace") is None else self.pace(data["pace"]),
             exited=self.exited(data.get("exited")),
             burst=self.burst(data.get("burst")),
+            objectives=self.objectives(data.get("objectives")),
         )
         if self.problems:
             raise BadInput(self.problems)
         return result
+
+    def objectives(self, raw: object) -> Objectives:
+        data = self.mapping(raw or {}, "objectives", _objectives.KEYS)
+        return Objectives(**self.part(partial(_objectives.read, data, "objectives"), "objectives") or {})
 
     def burst(self, raw: object) -> str:
         if raw not in (None, "jobs", "requests"):

@@ -6,10 +6,11 @@ from functools import partial
 from typing import Annotated, Any, NamedTuple
 
 from engine.errors import BadInput, Problem
-from engine.formats import units
+from engine.formats import text, units
 from engine.formats.json_object import Json, JsonObject
 
 RTO_RANGE = (0.1, 30 * 86400.0)  # seconds: the shortest and the longest
+RTO_MARGIN = 10.0  # seconds that a fault needs beyond the RTO, to confirm a recovery at the last moment
 MAX_WRITES = 10**9
 OTHER_NAMES = {"max_downtime": "rto"}
 
@@ -24,6 +25,33 @@ class Objectives(JsonObject):
 
     def __bool__(self) -> bool:
         return any(limit is not None for limit in vars(self).values())
+
+    @property
+    def limits_loss(self) -> bool:
+        return self.rpo is not None or self.max_lost_writes is not None
+
+    @property
+    def loss_in_words(self) -> str:
+        """`at most 5 lost`, `at most 10 s of writes lost`, or "" if no write may be lost."""
+        if not self.allows_loss(1, 0.0):
+            return ""
+        count = "" if self.max_lost_writes is None else f"at most {self.max_lost_writes:,} lost"
+        time = "" if self.rpo is None else f"at most {text.limit(self.rpo, 'duration')} of writes lost"
+        return " and ".join(filter(None, (count, time)))
+
+    def allows_loss(self, writes: int, seconds: float | None) -> bool | None:
+        """Returns whether this loss is within both limits, or None if that depends on its unknown time.
+
+        Without any limit, or with an RPO of 0, no write may be lost.
+        """
+        if not writes:
+            return True
+        is_too_many = self.max_lost_writes is not None and writes > self.max_lost_writes
+        if is_too_many or not self.limits_loss or self.rpo == 0:
+            return False
+        if self.rpo is None:
+            return True
+        return None if seconds is None else seconds <= self.rpo
 
 
 def strictest(given: Iterable[Objectives]) -> Objectives:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from engine.drivers import called_at, driver_for, find
 from engine.errors import EngineError, Refused
 from engine.experiment import _comeback
+from engine.experiment.objectives import Objectives
 from engine.experiment.timing import Moments, Pulse
 from engine.experiment.tolerance import Comparison, Tolerance
 from engine.experiment.until import Until
@@ -35,6 +36,7 @@ DURATION_LIMITS = (
     "users_recover_after_rollback",
     "alert_within",
     "alert_for",
+    "lost_for",
 )
 COUNT_LIMITS = ("lost_writes", "leader_changes", "crashes", "calls_per_pass", "call_factor")
 COMPARED_LIMITS = {  # with the measure that each compares
@@ -46,6 +48,12 @@ COMPARED_LIMITS = {  # with the measure that each compares
     "users_p99": "p99",
 }
 USER_LIMITS = ("impact", "users_p99", "users_recover_within", "users_recover_after_rollback")
+RECOVERY_LIMITS = (
+    "recover_within",
+    "recover_after_rollback",
+    "users_recover_within",
+    "users_recover_after_rollback",
+)
 ALERT_LIMITS = ("alert_within", "alert_labels", "alert_for", "no_alerts")
 IMPACTS = ("unaffected", "slower", "errors", "down")  # on users, from the best to the worst
 WATCHED_LIMITS = (  # that count for watched services, too
@@ -279,6 +287,7 @@ class Expect:
     alert_for: float | None = None  # the `for` of its rule
     no_alerts: bool | None = None
     exclusive_lock: bool | None = None
+    lost_for: float | None = None  # from the first lost write to the last
 
     @property
     def is_about_alerts(self) -> bool:
@@ -287,6 +296,15 @@ class Expect:
     @property
     def has_user_limits(self) -> bool:
         return any(getattr(self, name) is not None for name in USER_LIMITS)
+
+    @property
+    def limits_recovery(self) -> bool:
+        return any(getattr(self, name) is not None for name in RECOVERY_LIMITS)
+
+    @property
+    def loss(self) -> Objectives:
+        """Its limits on data loss."""
+        return Objectives(rpo=self.lost_for, max_lost_writes=self.lost_writes)
 
     def with_limits(self, own: "Expect | None") -> "Expect":
         """These expectations, with each limit that `own` sets in place of the same one."""

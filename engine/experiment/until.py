@@ -18,6 +18,7 @@ WORDS = {
     "looked up": "looked_up",
     "closed loop": "closed_loop",
     "replaced": "replaced",
+    "recovered": "recovered",
 }
 NOUNS = {
     "pass": "passes",
@@ -55,6 +56,7 @@ class Until:
     writes: int = 0  # of the workload, which nodes without the fault have acknowledged
     closed_loop: bool = False  # `passes` follow each other at once, and `seconds` apply only on a suspicion
     replaced: bool = False  # the nodes that it ended work again; `writes` then count from there, on any node
+    recovered: bool = False  # users have recovered under the fault, or the limit on that time has passed
 
     @classmethod
     @lru_cache(256)  # a plan reads the same few texts for each of its faults

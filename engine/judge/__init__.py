@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 
 from engine.alerts import NO_ALERT
-from engine.experiment import Experiment
 from engine.formats import text
 from engine.formats.json_object import Json
 from engine.history import in_run
@@ -156,6 +155,7 @@ def _analyze(
             stopped_nodes.services(run, collected.get("exits", ())) if ending == "finished" else ()
         ),
     )
+    draft = users.mark_needed_rollbacks(run, draft)
     is_unchecked = draft.user_recovery.service in unchecked
     stated = [*users.judged(run, users.with_late_work(draft), unchecked=is_unchecked), *stated]
     excused = partial(doubts.excused, met=draft)
@@ -180,12 +180,12 @@ def _analyze(
     ]
     evidence: list[Judgement] = []
     if run.has_evidence:
-        counted = _counted_checks(checks, run.experiment)
+        counted = _counted_checks(checks, stated)
         stopped = doubts.marked(draft).stopped or draft.stopped
         known = Known(stated, counted, restored, coverage, recoveries, faults, views, stopped, excused)
         evidence, listed = gather(run, known, ending, reason)
         expected += [judgement for judgement in listed if judgement not in expected]
-    verdict = _overall_verdict(expected, checks, run.experiment, ending)
+    verdict = _overall_verdict(expected, checks, ending)
 
     # Complete the figures, and word the result.
     worst_instrument = next(state for state in instruments if state.name == worst_recovery.probe)
@@ -210,6 +210,8 @@ def _analyze(
         verdict=verdict,
         headline=summary,
         ending_reason=reason,
+        limits=run.experiment.limits,
+        lost_for=users.time_of_loss(draft),
         name=run.experiment.name,
         started_at=run.started_at,
         duration=run.at(run.end),
@@ -316,24 +318,22 @@ def _judge_steady_states(run: Recording, recoveries: dict[str, list[Recovery]]) 
     return [named(service, judgement) for service, judgement in worst_by_subject.items()]
 
 
-def _counted_checks(checks: list[Judgement], experiment: Experiment) -> list[Judgement]:
+def _counted_checks(checks: list[Judgement], expected: list[Judgement]) -> list[Judgement]:
     """Returns the checkers' judgements that count toward the verdict.
 
     If the experiment limits lost writes, that expectation replaces a checker that found only lost writes.
     """
-    limits_lost_writes = experiment.expect.lost_writes is not None
+    limits_lost_writes = any(judgement.name == "lost writes" for judgement in expected)
     return [check for check in checks if check.counted and not (limits_lost_writes and only_lost(check))]
 
 
-def _overall_verdict(
-    expected: list[Judgement], checks: list[Judgement], experiment: Experiment, ending: str
-) -> Verdict:
+def _overall_verdict(expected: list[Judgement], checks: list[Judgement], ending: str) -> Verdict:
     """Returns the worst verdict of all expectations and counted checks.
 
     A run that ended early is inconclusive, unless it found a failure that more time could not undo: a failed rollback, lost
     writes, differing replicas, two leaders at once, an unexpected alert, or a failed checker or data check.
     """
-    counted = _counted_checks(checks, experiment)
+    counted = _counted_checks(checks, expected)
     if ending == "finished":
         return worst(judgement.verdict for judgement in (*expected, *counted))
     # `is_of_effect` selects the data checks, which verify that what a journey (a scripted user) wrote is stored once.

@@ -73,5 +73,5 @@ def _outage(run: Recording, recovery: Recovery) -> str:
         how = "Slow" if recovery.probe and run.readings[recovery.probe].good.all() else "Down"
         times = len(recovery.outages)
         each = f" in {times} outages (allowed: {allowed} each)" if times > 1 else f" (allowed: {allowed})"
-        line = f"{how} for {text.seconds(down)}{'' if run.experiment.expect.has_user_limits else each}"
+        line = f"{how} for {text.seconds(down)}{'' if run.experiment.has_user_limits else each}"
     return f"{subject}: {text.uncapitalize(line)}" if subject else line

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from engine import undo
 from engine.checkers.shared.anomalies import ONE_HOLDER
 from engine.experiment import Experiment
+from engine.experiment.objectives import Objectives
 from engine.experiment.tolerance import Comparison
 from engine.formats import text
 from engine.formats.text import shown
@@ -61,8 +62,8 @@ def expectations(
         if bound is not None:
             source = judged if bound.measure == "availability" else raw
             judgements.append(_judge_bound(bound, [measures(r).get(bound.measure) for r in source.values()]))
-    if expect.lost_writes is not None:
-        judgements.append(_judge_lost_writes(expect.lost_writes, operations, checks))
+    if expect.loss:
+        judgements.append(_judge_lost_writes(expect.loss, operations, checks))
     if expect.linearizable:
         judgements.append(_judge_by_checker("linearizable", ONE_COPY, ("linearizable",), checks))
     if expect.exclusive_lock:
@@ -215,9 +216,11 @@ def lost_writes(operations: Operations) -> str:
     )
 
 
-def _judge_lost_writes(allowed: int, operations: Operations | None, checks: Sequence[Judgement]) -> Judgement:
-    """Judges the number of acknowledged writes that were lost against the number that is allowed."""
-    expected = f"at most {allowed:,} lost" if allowed else "0 lost"
+def _judge_lost_writes(
+    allowed: Objectives, operations: Operations | None, checks: Sequence[Judgement]
+) -> Judgement:
+    """Judges the acknowledged writes that were lost, by their number and by their time."""
+    expected = allowed.loss_in_words or "0 lost"
     if not operations or not operations.acknowledged or operations.lost is None:
         reasons = [check.headline for check in checks if check.verdict is Verdict.UNKNOWN]
         if not operations:
@@ -229,9 +232,16 @@ def _judge_lost_writes(allowed: int, operations: Operations | None, checks: Sequ
         return Judgement(
             "lost writes", Verdict.UNKNOWN, f"Lost writes not tested: {why}", expected, "unknown"
         )
-    lost = operations.lost
-    verdict = Verdict.HELD if lost <= allowed else Verdict.VIOLATED
-    return Judgement("lost writes", verdict, lost_writes(operations), expected, f"{lost:,} lost")
+    line, measured = lost_writes(operations), f"{operations.lost:,} lost"
+    is_allowed = allowed.allows_loss(operations.lost, operations.lost_span)
+    if is_allowed is None:
+        why = f"{line}, but the time of that loss is unknown"
+        return Judgement("lost writes", Verdict.UNKNOWN, why, expected, measured)
+    if allowed.rpo and operations.lost_span:
+        measured += f" over {text.seconds(operations.lost_span)}"
+    return Judgement(
+        "lost writes", Verdict.HELD if is_allowed else Verdict.VIOLATED, line, expected, measured
+    )
 
 
 def clean(faults: Sequence[Fault]) -> Judgement:

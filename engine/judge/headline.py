@@ -283,7 +283,7 @@ def _failed_headline(run: Recording, result: Result, reasons: Sequence[Reason], 
     if not (result.users and result.users.faults) or is_worse_than_impact:
         return _first_that_fits([line], suffix)
     # If the target's own checks stand for the users, its missed limit already describes their impact.
-    adds_to_limit = result.users.source in ("journeys", "entry") or run.experiment.expect.has_user_limits
+    adds_to_limit = result.users.source in ("journeys", "entry") or run.experiment.has_user_limits
     return _first_that_fits(users.sentences(run, result) if adds_to_limit else [line], suffix)
 
 

@@ -27,7 +27,11 @@ def expect_of(experiment: Experiment, service: str) -> Expect:
         has_data_checks = experiment.workload is None and any(
             journey.effects for journey in experiment.journeys
         )
-        return replace(experiment.expect, lost_writes=None) if has_data_checks else experiment.expect
+        return (
+            replace(experiment.expect, lost_writes=None, lost_for=None)
+            if has_data_checks
+            else experiment.expect
+        )
     inherited = Expect(**{name: getattr(experiment.expect, name) for name in WATCHED_LIMITS})
     return inherited.with_limits(experiment.own_limits(service, experiment.targets))
 
@@ -43,7 +47,7 @@ def judged_by(experiment: Experiment, expect: Expect) -> Experiment:
 
     If the experiment has limits for users, a service without `recover_within` gets no limit on its recovery time.
     """
-    if experiment.expect.has_user_limits and expect.recover_within is None:
+    if experiment.has_user_limits and expect.recover_within is None:
         expect = replace(expect, recover_within=math.inf)
     return replace(experiment, expect=expect)
 
@@ -64,7 +68,10 @@ def limits(
         if is_target and _is_judged_by_others(run):
             no_availability_or_latency_limits: Json = dict.fromkeys(OF_ANSWERS)  # sets each of them to None
             expect = replace(expect, **no_availability_or_latency_limits)
-        if is_target and operations and operations.gone and expect.lost_writes is None:
+        if is_target and operations and operations.lost is not None:
+            loss = run.experiment.limits
+            expect = replace(expect, lost_writes=loss.max_lost_writes, lost_for=loss.rpo)
+        if is_target and operations and operations.gone and not expect.loss:
             expect = replace(expect, lost_writes=0)  # no checker sees this loss, since nothing could be read
         of_service = expectations(
             judged_by(run.experiment, expect),

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field, replace
 from typing import Annotated, Any
 
+from engine.experiment.objectives import Objectives
 from engine.formats import text
 from engine.formats.json_object import JsonObject, markdown
 from engine.judge.ending_reasons import HEADLINE_LENGTH as HEADLINE_LENGTH
@@ -370,6 +371,12 @@ class Result(JsonObject):
         OutageParts | None, "null unless the store failed over under a workload with `connect: application`"
     ] = None
     catch_ups: tuple[CatchUp, ...] = ()
+    lost_for: Annotated[
+        float | None, "the data loss: from the first lost write to the last; 0 without one, null if unknown"
+    ] = None
+    limits: Annotated[
+        Objectives | None, "that it was judged by: its own, or else the objectives; null in older runs"
+    ] = None
 
     def __post_init__(self) -> None:
         """Marks the outages that were open at an abort or a halt, also in the results of earlier releases."""
@@ -389,6 +396,13 @@ class Result(JsonObject):
     def was_stopped(self) -> bool:
         """Whether the run was aborted or halted. It then did not wait for a recovery."""
         return self.ending in ("aborted", "halted")
+
+    @property
+    def needed_rollback(self) -> bool:
+        """Whether an outage of users lasted until chaosboard ended a fault."""
+        if self.limits is None:  # the faults of older runs are not marked
+            return self.outage_ended_by in ("start", "rollback")
+        return any(fault.needed_rollback for fault in self.faults)
 
     @property
     def backlogs(self) -> list[Backlog]:

@@ -5,17 +5,20 @@ So the approval of a plan can't be used to run its steps by hand.
 
 import hashlib
 import re
+from dataclasses import replace
 
+from apps.accounts.visibility import everything
 from apps.assessments import veiled
 from apps.assessments.models import Assessment
 from apps.assessments.steps import renamed
 from apps.experiments.models import ASSESSED, WHOLE_LIST, WHOLE_PLAN, Experiment
 from apps.experiments.services import add_version, check, free_name
+from apps.runs.models import Run
 from apps.targets.applications import applications
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from apps.targets.services import remembered
-from engine.assessment import Step
+from engine.assessment import Plan, Step
 from engine.assessment.lists import selection
 from engine.assessment.plan_parts import OF_ALL_ARROWS, Place
 from engine.assessment.questions import is_search
@@ -56,6 +59,14 @@ def _name_of_step(step: Step) -> str:
         return f"{name}: {len(step.asked)} tests"
     pattern = selection.title_pattern(Place(step.service, step.dependency, step.asked[0]))
     return selection.title_of(pattern, step.service, step.dependency)
+
+
+def add_objectives(run: Run, definition: Definition) -> Definition:
+    """Gives a question's run the objectives of its plan, although its service may be in other applications too."""
+    with everything():
+        plan = Assessment.objects.filter(attempts__run=run).values_list("plan", flat=True).first()
+    is_question = plan and run.version.experiment.origin.startswith(ASSESSED)
+    return replace(definition, objectives=Plan.from_dict(plan).objectives) if is_question else definition
 
 
 def of_whole_plan(entry: Target, by: str) -> Experiment:

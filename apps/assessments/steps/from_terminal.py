@@ -35,6 +35,7 @@ from engine.assessment import NotTested, Plan
 from engine.assessment.commands import handover
 from engine.assessment.commands.handover import Handover
 from engine.experiment import Experiment
+from engine.experiment.objectives import Objectives
 from engine.records import events
 
 TRIGGER = "terminal"
@@ -141,7 +142,9 @@ def _without_other_services(given: Handover) -> Plan:
 @transaction.atomic
 def _store_run(assessment: Assessment, step: str, folder: Path) -> bool:
     """Stores the run whose files are in `folder`. Returns False, and stores nothing, while another run is active."""
-    definition = replace(Experiment.from_dict(files.read(folder / "experiment.json")), targets=())
+    definition = replace(
+        Experiment.from_dict(files.read(folder / "experiment.json")), targets=(), objectives=Objectives()
+    )
     keys = {service["name"]: service["key"] for service in assessment.involved}
     target, by = Target.objects.get(pk=keys[definition.target]), assessment.created_by
     planned = Plan.from_dict(assessment.plan).step(step)

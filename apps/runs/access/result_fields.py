@@ -2,6 +2,7 @@
 
 from apps.targets.fields import Fields, Table
 from engine import target
+from engine.experiment.objectives import Objectives
 from engine.journeys import recorded
 from engine.judge import result
 from engine.judge.result_parts import (
@@ -30,18 +31,19 @@ TABLE: Table = {
         "evidence probes causes started journeys health_only calls measurements own_load impact "
         "open_work not_running users nodes traced_arrows failed_starts stopped doubt impact_basis outage_ended_by "
         "service_recovery_time outage_end_text alerting cluster timeline settings duties locks nodes_at_end "
-        "catch_ups outage_parts",
+        "catch_ups outage_parts lost_for limits",
         signed_in="load_output traced_calls test_data application_clients",
     ),
     OutageParts: Fields(
         "fault start failover routing application from to is_over in_doubt failed_again", visible="address"
     ),
+    Objectives: Fields("rto rpo max_lost_writes"),
     result.OpenWork: Fields("fault journey has_requests waiting in_progress"),
     result.Phase: Fields("name start end"),
     result.Fault: Fields(
         "id name line state text injected_at healing_at healed_at due_at untested effect own_wait "
         "service ended_by_restart summary untested_cause ended_at started_by_rollback hit_nothing "
-        "mechanism is_graceful",
+        "mechanism is_graceful needed_rollback",
         visible="nodes traffic connections_hit restored demoted",
     ),
     result.Traffic: Fields("of stopped resumed_at after uncertainty"),
@@ -116,7 +118,7 @@ TABLE: Table = {
     journey_result.JourneyUnderFault: Fields(
         "fault impact passes availability p50 p99 recovered time_to_recover_from_injected "
         "time_to_recover_from_healed lost duplicated probes_stayed_up timed_out longest partial "
-        "answers_compared changed_answers blamed blame sent_again refused never_done",
+        "answers_compared changed_answers blamed blame sent_again refused never_done loss",
         signed_in="first_failure first_failure_after changed_answer first_blamed",
     ),
     journey_result.FailedRequest: Fields(signed_in="at node text trace_id"),
@@ -126,6 +128,7 @@ TABLE: Table = {
         "missing_since vanished still_arriving requires partial missing lost_without_fault "
         "stalled delay least_delay usual_delay within why_not_counted store lost_span delays backlog found_later"
     ),
+    journey_result.Loss: Fields("passes first_at last_at"),
     journey_result.DelayPoint: Fields("at delay"),
     journey_result.Backlog: Fields(
         "fault start end own_wait after_rollback is_lower_bound is_open drained_at"

@@ -32,6 +32,7 @@ from apps.runs.visibility import involved
 from apps.runs.workers import last_check, turns, worker_shutdown
 from apps.runs.workers.recorder import Recorder
 from apps.targets import backends
+from apps.targets.applications import objectives
 from apps.targets.models import Target as Service
 from apps.targets.models import qualified_names
 from apps.targets.ownership import RunGuard, alert_filter
@@ -124,7 +125,9 @@ def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
         raise Refused(
             f"{run.target.name} was moved to {run.target.environment} meanwhile.", "Start a new run."
         )
-    experiment = Experiment.from_dict(run.version.document)
+    with everything():  # another team's service may hold the objectives
+        limits = objectives.of_service(run.target)
+    experiment = replace(Experiment.from_dict(run.version.document), objectives=limits)
     for adjust in outcomes.BEFORE_RUN:
         experiment = adjust(run, experiment)
     others = other_services.checked(run.version, run.target)

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
-from apps.targets.applications.service_map import in_applications_of
+from apps.targets.applications.service_map import ServiceMap, in_applications_of
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Target
 from engine.experiment import objectives
@@ -24,3 +24,11 @@ def of_service(service: Target | None) -> Objectives:
     if service is None or not (given := stored()):
         return Objectives()
     return strictest(given, in_applications_of([service.pk], needed_by()))
+
+
+def of_application(entry: Target) -> Objectives:
+    """Returns the objectives of the application that users enter at this service."""
+    if not (given := stored()):
+        return Objectives()
+    kinds = dict(Target.objects.values_list("pk", "kind"))
+    return strictest(given, ServiceMap(kinds, needed_by()).members(entry.pk))

@@ -85,7 +85,7 @@ def plan(
                 if options.failover_command and any(scenarios) and Trait.HANDS_OVER not in question.traits:
                     raise ONLY_COMMAND
                 pods.refuse_without_access(service, question.traits)
-                scenario = first_possible(service, scenarios)
+                scenario = first_possible(service, question.keep_for_rto(scenarios, options))
                 steps.append(_step(name, question, store, scenario, options))
         except EngineError as error:
             refusals[name] = error
@@ -95,7 +95,7 @@ def plan(
     tested = StoreSetup(
         usage.words if steps else "",
         store.has_leader,
-        options.max_lost_writes,
+        options.objectives.max_lost_writes or 0,
         connects,
         store.pods.has_stop_hook,
     )
@@ -160,8 +160,9 @@ def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario
         "faults": [
             way.entry(options.max_durations.get(way.service or service) or math.inf) for way in scenario
         ],
-        "expect": {"lost_writes": options.max_lost_writes},
     }
+    if not options.objectives.limits_loss:
+        document["expect"] = {"lost_writes": 0}
     for other in {way.service for way in scenario} - {""}:
         # Its usual probe may need a login, write data, or follow a member to the store's leader.
         document["steady_state"].append(

@@ -21,7 +21,7 @@ from engine.formats.json_object import Json
 SETTINGS = ("restart", "fail_on", "allow_data_loss", "tipping_point", "locks", "like")  # of `Options`
 # A file with none of these keys may be from before there were variables, so `${HOME}` in it is ordinary text.
 NEW_KEYS = ("environment", variables.KEY, "objectives", "tests", "schedule")
-KEYS = (*ExperimentReader.KEYS, *NEW_KEYS, *SETTINGS, "failover_command")
+KEYS = tuple(dict.fromkeys((*ExperimentReader.KEYS, *NEW_KEYS, *SETTINGS, "failover_command")))
 SCHEDULE_KEYS = (
     "cron",
     "timezone",
@@ -258,6 +258,9 @@ class _FileReader(Reader):
     def experiment(self, raw: Json, where: str, services: Sequence[str]) -> Saved | None:
         if "targets" in raw:
             self.bad(f"{where}.targets", "Remove this part. A test uses the services of the file.")
+            return None
+        if "objectives" in raw:
+            self.bad(f"{where}.objectives", "Remove this part. A test uses the objectives of the file.")
             return None
         try:
             experiment = sizes.accept(raw)

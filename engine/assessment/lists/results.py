@@ -3,15 +3,18 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from engine.assessment.cluster.result import FailureRow
 from engine.assessment.lists import selection
 from engine.assessment.lists.selection import PlannedTest
 from engine.assessment.plan_parts import CALLS, EXPERIMENT, Place, Plan, Step, Try
 from engine.assessment.questions import is_search
 from engine.assessment.result import CLEAR, LEFT_OUT, CoverageRow, Finding, Report, ResultOfTest
+from engine.assessment.signs import objective_figures
+from engine.assessment.signs.objective_figures import Outage
 from engine.assessment.signs.observations import Observation
+from engine.formats import text
 from engine.judge.result import Result
 from engine.judge.users import writes
+from engine.judge.users.limits import why_too_short
 from engine.records.verdict import Verdict
 from engine.target.disturbances import RESPONSE_LOST
 
@@ -38,6 +41,9 @@ def of_run(name: str, run: str, result: Result) -> ResultOfTest:
     seconds, is_certain = recovery.time_to_recover_from_injected, not (recovery.in_doubt or recovery.at_least)
     if not recovery.broken and recovery.availability is not None and result.verdict is not Verdict.UNKNOWN:
         seconds = seconds or 0.0
+    rto = result.limits and result.limits.rto
+    if rto and (recovery.at_least or 0.0) > rto:  # a lower bound is enough to exceed it
+        seconds, is_certain = recovery.at_least, True
     return ResultOfTest(
         result.target,
         result.target,
@@ -49,7 +55,9 @@ def of_run(name: str, run: str, result: Result) -> ResultOfTest:
         is_answered=result.verdict is not Verdict.UNKNOWN,
         recovery_time=seconds if is_certain else None,
         has_recovered=recovery.in_doubt or not (recovery.broken and seconds is None),
+        needed_rollback=result.needed_rollback,
         lost=lost,
+        lost_for=0.0 if lost == 0 else result.lost_for,
         written=written,
     )
 
@@ -58,7 +66,8 @@ def with_verdict(test: ResultOfTest, report: Report) -> ResultOfTest:
     """Gives the test of a question its verdict. It fails only for the findings that count in this report."""
     if test.question == EXPERIMENT:
         return test
-    if any(report.fails_on(finding) for finding in report.findings if finding.key in test.findings):
+    own = (finding for finding in report.findings if finding.key in test.findings)
+    if test.misses_rto or any(map(report.fails_on, own)):
         return replace(test, verdict=Verdict.VIOLATED)
     return replace(test, verdict=Verdict.HELD if test.is_answered else Verdict.UNKNOWN)
 
@@ -81,27 +90,25 @@ def _of_question(test: PlannedTest, report: Report, observations: Sequence[Obser
     is_answered = not gap and (bool(own) if is_search(test.step) else any(row.has_result for row in rows))
     gap = gap or next((row for row in rows if row.reason), None)
     if findings:
-        text = findings[0].text
+        shown = findings[0].text
     elif is_answered:
-        text = ""
+        shown = ""
     else:
-        text = f"{gap.reason} {gap.remedy}".rstrip() if gap else NOT_REACHED
+        shown = f"{gap.reason} {gap.remedy}".rstrip() if gap else NOT_REACHED
     runs = [each.run for each in own] or [row.run for row in rows if row.run]
     shown_run = next((run for run in reversed(runs) if any(run in f.runs for f in findings)), "")
     result = ResultOfTest(
         *test.place,
         selection.title_of(test.pattern, *test.place[:2]),
-        text=text,
+        text=shown,
         run=shown_run or "".join(runs[-1:]),
         findings=tuple(finding.key for finding in findings),
         is_answered=is_answered,
     )
     store_rows = report.store.rows if report.store and test.step.writes_data else ()
     if store_row := next((row for row in store_rows if row.question == test.place.question), None):
-        return _with_figures_of_store(result, store_row)
-    return _with_figures_of_journeys(
-        result, [each for each in own if each.run == result.run and not each.part]
-    )
+        result = replace(result, run=store_row.run)
+    return _with_figures(result, [each for each in own if each.run == result.run and not each.part])
 
 
 def _row_of(observation: Observation) -> CoverageRow:
@@ -156,32 +163,52 @@ def _from_single_calls(
     )
 
 
-def _with_figures_of_store(result: ResultOfTest, row: FailureRow) -> ResultOfTest:
-    return replace(
-        result,
-        run=row.run,
-        recovery_time=row.writes_stopped if row.resumed and not row.in_doubt else None,
-        has_recovered=row.resumed,
-        lost=row.lost,
-        written=row.acknowledged,
-    )
-
-
-def _with_figures_of_journeys(result: ResultOfTest, observations: Sequence[Observation]) -> ResultOfTest:
-    """Adds the longest recovery of any journey under these faults of one run, and the writes that they lost."""
-    journeys = [journey for observation in observations for journey in observation.journeys]
-    if not journeys:
+def _with_figures(result: ResultOfTest, observations: Sequence[Observation]) -> ResultOfTest:
+    """Adds the longest recovery under these faults of one run and the writes that they lost, and applies the RTO."""
+    if not observations:
         return result
-    has_recovered = all(journey.under.recovered for journey in journeys)
-    is_known = has_recovered and not any(observation.recovery_doubt for observation in observations)
-    longest = max(journey.under.time_to_recover_from_injected or 0.0 for journey in journeys)
-    checked = [
-        journey for journey in journeys if any(effect.acknowledged for effect in journey.whole.effects)
-    ]
+    outages = {each.fault.id: objective_figures.outage_under(each) for each in observations}
+    times, loss = [outage.seconds for outage in outages.values()], objective_figures.loss_under(observations)
+    for observation in observations:
+        result = _apply_rto(result, observation, outages[observation.fault.id])
+    is_bound = any(outage.is_lower_bound for outage in outages.values()) and not result.misses_rto
     return replace(
         result,
-        recovery_time=longest if is_known else None,
-        has_recovered=has_recovered,
-        lost=sum(journey.under.lost for journey in checked) if checked else None,
-        written=sum(max(journey.under.passes - journey.failed, journey.under.lost) for journey in checked),
+        recovery_time=None if is_bound or None in times else max(seconds or 0.0 for seconds in times),
+        has_recovered=all(outage.has_ended for outage in outages.values()),
+        needed_rollback=any(observation.fault.needed_rollback for observation in observations),
+        lost=loss.writes,
+        lost_for=loss.seconds,
+        written=_count_written(observations),
     )
+
+
+def _apply_rto(result: ResultOfTest, observation: Observation, outage: Outage) -> ResultOfTest:
+    """Fails a test whose users took longer than the RTO.
+
+    If an outage lasted as long as chaosboard chose to keep a fault, only the time after its rollback counts.
+    """
+    rto, fault = observation.plan.objectives.rto, observation.fault
+    if rto is None or outage.seconds is None or result.misses_rto:
+        return result
+    awaits_recovery, limit = observation.until.recovered, text.limit(rto, "duration")
+    counted = outage.after_rollback if fault.needed_rollback and not awaits_recovery else outage.seconds
+    was_left_down = awaits_recovery and fault.needed_rollback
+    if was_left_down and fault.lasted >= rto:
+        why = f"Users had not recovered after {text.seconds(fault.lasted)}, and the RTO is {limit}."
+    elif counted > rto:
+        why = f"Recovery took {text.seconds(outage.seconds)}, and the RTO is {limit}."
+    elif was_left_down:
+        why = f"{why_too_short(fault, rto)}. Allow longer faults in the guard rails."
+        return replace(result, is_answered=False, text=f"{result.text} {why}".lstrip())
+    else:
+        return result
+    return replace(result, misses_rto=True, text=f"{why} {result.text}".rstrip())
+
+
+def _count_written(observations: Sequence[Observation]) -> int:
+    if operations := observations[0].step.writes_data and observations[0].result.operations:
+        return (operations.acknowledged if operations.checked is None else operations.checked) or 0
+    journeys = (journey for observation in observations for journey in observation.journeys)
+    checked = (each for each in journeys if any(effect.acknowledged for effect in each.whole.effects))
+    return sum(max(journey.under.passes - journey.failed, journey.under.lost) for journey in checked)

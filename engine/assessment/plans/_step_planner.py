@@ -171,7 +171,8 @@ class StepPlanner:
             is_live=self._rehearse,
             is_leaderless=service.name in self._leaderless,
         )
-        scenarios = questions.named(question).scenarios(subject)
+        asked = questions.named(question)
+        scenarios = asked.keep_for_rto(asked.scenarios(subject), self._options)
         if not scenarios:
             return ()
         of_calls = question in self._call_questions

@@ -132,6 +132,7 @@ def plan(
         verifies=options.verifies,
         refused_restarts=planner.refused_restarts(chosen),
         store=store.tested if store else None,
+        objectives=options.objectives,
     )
 
 

@@ -10,6 +10,7 @@ from enum import Flag, auto
 from typing import ClassVar, NamedTuple
 
 from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
+from engine.experiment.objectives import RTO_MARGIN
 from engine.experiment.reader import shown
 from engine.experiment.templates.promises import POOL, shape_of
 from engine.experiment.until import Until
@@ -214,6 +215,27 @@ class Question:
         Raises Refused to list the question under *Not tested*.
         """
         return []
+
+    def keep_for_rto(self, scenarios: Sequence[Scenario], options: Options) -> Sequence[Scenario]:
+        """Lets each fault that tests the RTO stay until users have recovered, or the RTO has passed.
+
+        These are the faults with `Until(recovered=True)`, and the loss of a node whose work others should take over.
+        """
+        if (rto := options.objectives.rto) is None:
+            return scenarios
+
+        def lengthen(fault: Asking, *, is_alone: bool) -> Asking:
+            if not (until := fault.until):
+                return fault
+            hits_node = self.traits & (Trait.KILLS | Trait.FREEZES_NODE)
+            awaits_users = hits_node and (until.steady or until.good_passes)
+            needs_takeover = is_alone and (awaits_users or Trait.NEEDS_FAILOVER in self.traits)
+            if not (until.recovered or (needs_takeover and not options.quick)):
+                return fault
+            longest = max(fault.longest, math.ceil(rto + RTO_MARGIN))
+            return fault._replace(longest=longest, until=replace(until, recovered=True))
+
+        return [[lengthen(fault, is_alone=len(faults) == 1) for fault in faults] for faults in scenarios]
 
 
 @dataclass(frozen=True)

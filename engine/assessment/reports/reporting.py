@@ -79,7 +79,8 @@ def concluded(report: Report) -> Report:
     """The report with its verdict and headline. Findings that a baseline has don't count."""
     report = replace(report, tests=tuple(results.with_verdict(test, report) for test in report.tests))
     verdicts = {test.verdict for test in report.tests} if report.is_list else set()
-    if Verdict.VIOLATED in verdicts or any(map(report.fails_on, report.findings)):
+    misses_rto = any(test.misses_rto for test in report.tests)
+    if Verdict.VIOLATED in verdicts or misses_rto or any(map(report.fails_on, report.findings)):
         verdict = Verdict.VIOLATED
     else:
         verdict = Verdict.HELD if report.complete and Verdict.UNKNOWN not in verdicts else Verdict.UNKNOWN

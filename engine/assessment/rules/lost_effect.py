@@ -29,7 +29,7 @@ class LostEffect(Rule):
     """The user got a confirmation, but a caller or a worker has dropped the work, so its data is missing.
 
     Jobs that are still queued don't count as lost. Losses that also happen without a fault are not reported as this
-    finding.
+    finding. A loss that the objectives allow is a risk rather than a defect.
 
     Work that is lost when the service itself ends, and work that it drops after a failed call, are separate findings.
     Their keys end in `:in-crash` and `:on-error`.
@@ -70,11 +70,11 @@ class LostEffect(Rule):
                 is_inconclusive=True,
             )
         if loss := by_cause.get(Cause.UNDECIDED):
-            yield _of_queue_or_worker(observation, loss)
+            yield losses.compare_with_objectives(observation, _of_queue_or_worker(observation, loss))
         if loss := by_cause.get(Cause.DROPPED):
-            yield _dropped(observation, loss)
+            yield losses.compare_with_objectives(observation, _dropped(observation, loss))
         elif loss := by_cause.get(Cause.UNSEEN):
-            yield _on_the_way(observation, loss)
+            yield losses.compare_with_objectives(observation, _on_the_way(observation, loss))
         else:
             yield from losses.cleared(observation, by_cause)
 

@@ -27,14 +27,13 @@ MERGE = _advice.Advice(
     "Check how the nodes merge their data after a failure, since they kept new keys and dropped updates. "
     "Make a node refuse writes while it can't reach a majority, or give each value a version and keep the latest."
 )
-WITHIN_OBJECTIVE = 15  # harm
 IN_PROGRESS = 0.25  # seconds after an injection in which a request may still have reached the leader
 
 
 class LostWrites(Rule):
     """A store lost acknowledged writes because of a failover, a crash, a power failure or a full disk.
 
-    In the assessment of a store, a loss that the service's objective allows is a risk rather than a defect.
+    A loss that the objectives allow is a risk rather than a defect.
 
     Losses that need different fixes are separate findings. Their keys end in `:in-crash`, `:in-failover`,
     `:in-switchover`, `:in-deletion` or `:in-full-disk`.
@@ -71,10 +70,12 @@ class LostWrites(Rule):
             loss.service, f"{loss.text} {observation.circumstance}, although acknowledged", loss.wrong
         )
         if observation.has(Trait.FILLS_DISK):
-            return replace(_of_full_disk(found, loss), suffix=":in-full-disk")
+            found = replace(_of_full_disk(found, loss), suffix=":in-full-disk")
+            return losses.compare_with_objectives(observation, found)
         directness = sum(map(observation.has, Trait.KILLS | Trait.HITS_LEADER | Trait.STOPS_REPLICATION))
         suffix = ":in-failover" if observation.has(Trait.HITS_LEADER) else ":in-crash"
-        return replace(found, fix=_setting(observation, loss), directness=directness, suffix=suffix)
+        found = replace(found, fix=_setting(observation, loss), directness=directness, suffix=suffix)
+        return losses.compare_with_objectives(observation, found)
 
     def check_store(self, observation: Observation) -> Outcome:
         result, service = observation.result, paths.service(observation.plan, observation.dependency)
@@ -94,17 +95,15 @@ class LostWrites(Rule):
         if gone := result.operations.gone:
             sentence = f"The {gone} with all {total} was gone {observation.circumstance}"
             fix = _advice.for_deleted_data(result) or fix
-        allowed = observation.plan.store.max_lost_writes if observation.plan.store else 0
-        return Found(
+        found = Found(
             service.name,
-            sentence + (f", which the objective of {allowed:,} allows" if lost <= allowed else ""),
+            sentence,
             fix=fix.as_fix,
-            is_risk=lost <= allowed,
             is_certain=True,
             directness=lost,
-            harm=WITHIN_OBJECTIVE if lost <= allowed else None,
             suffix=":in-deletion" if is_deletion else _advice.suffix_of_loss(result, alone=alone),
         )
+        return losses.compare_with_objectives(observation, found)
 
     @classmethod
     def when_fixed(cls, service: str, result: Result) -> str:

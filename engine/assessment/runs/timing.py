@@ -37,7 +37,7 @@ def _is_close_to_limit(finding: Finding, record: RunRecord) -> bool:
     """Whether users recovered about as fast as the finding's limit demands. Their times vary from run to run."""
     expect, recovery = record.experiment.expect, record.result.user_recovery
     times = {
-        RECOVER: (recovery.time_to_recover_from_injected, expect.users_recover_within),
+        RECOVER: (recovery.time_to_recover_from_injected, record.experiment.limits.rto),
         AFTER_ROLLBACK: (recovery.time_to_recover_from_healed, expect.users_recover_after_rollback),
     }
     names = (each.name for each in record.result.expectations if failures.limit_of(each) == finding.limit)

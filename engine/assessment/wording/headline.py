@@ -11,11 +11,13 @@ def summary(report: Report) -> str:
     """What a store survives and how many of its failures were tested, or else the numbers of findings."""
     if report.is_list:
         return _tests_passed(report)
+    slow = sum(test.misses_rto for test in report.tests)
+    over_rto = f"RTO exceeded in {text.count(slow, 'test')}" if slow else ""
     if not report.store:
-        return _counts(report)
+        return " · ".join(filter(None, [_counts(report), over_rto]))
     unchecked = "" if report.store.has_checked_data else ", and no data was checked"
     outcome = store_words.sentence(report) or _counts(report) + unchecked
-    return " · ".join(filter(None, [outcome, store_words.share_tested(report.store)]))
+    return " · ".join(filter(None, [outcome, over_rto, store_words.share_tested(report.store)]))
 
 
 def _tests_passed(report: Report) -> str:

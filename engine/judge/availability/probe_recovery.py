@@ -213,7 +213,7 @@ def brought_down(run: Recording) -> list[Judgement]:
 
     Such a service turns a slow dependency into an outage, which `recover_within` would pass: the rollback ends it.
     """
-    if run.experiment.expect.has_user_limits:  # these say what may happen
+    if run.experiment.has_user_limits:  # these say what may happen
         return []
     found: dict[str, Judgement] = {}
     watched = [state for state in run.instruments if _must_answer(run, state)]

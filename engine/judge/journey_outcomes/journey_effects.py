@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+from engine.experiment.objectives import Objectives
+from engine.formats import text
 from engine.journeys import Effect, recorded
 from engine.journeys.marks import Marks, as_integer
 from engine.journeys.passes import trails
@@ -44,6 +46,9 @@ class Counted(NamedTuple):
     faults: tuple[
         tuple[str, int, str], ...
     ] = ()  # for each of these: its kind, its number and the fault's id
+    certain: tuple[
+        tuple[int, str], ...
+    ] = ()  # the time and the fault's id of each pass that is lost for certain
 
 
 def counted(run: Recording, journey: int) -> list[Counted]:
@@ -119,7 +124,11 @@ def _count(
         _NONE if effect.may_repeat else found[times > 1],
     )
     blames = causes.losses(lost, acknowledged, found, blamed(run, marks.due(lost)))
-    too_many = not undecided and len(missing) > allowed_losses(run)
+    queued = causes.may_arrive(lost, later) if len(lost) else _NONE
+    allowed = allowed_losses(run)
+    if arriving or len(queued):  # an RPO allows a loss, and not that work stays in a queue
+        allowed = replace(allowed, max_lost_writes=allowed.max_lost_writes or 0)
+    too_many = not undecided and not allowed.allows_loss(len(missing), _span(marks, missing))
     is_unexplained = too_many and not blames.by_fault
     is_overdue = effect.within and state.get("found_later")
     if len(twice) or is_overdue or (too_many and blames.by_fault):
@@ -135,7 +144,8 @@ def _count(
         (kind, n, fault, int(times[np.searchsorted(found, n)])) for kind, n, fault in repeats[:MAX_MARKS]
     ]
     is_counted = not (effect.may_be_lost or undecided or arriving or is_unexplained)
-    queued = causes.may_arrive(lost, later) if is_counted else _NONE
+    queued = queued if is_counted else _NONE
+    certain = np.setdiff1d(lost, queued) if is_counted else _NONE
     result = EffectResult(
         effect.name,
         effect.times,
@@ -157,7 +167,7 @@ def _count(
         within=effect.within,
         why_not_counted=why if undecided else "",
         store=(effect.service or run.target.name) if effect.store_key else "",
-        lost_span=round(float(np.ptp(marks.due(lost))) / 1e9, 6) if is_counted and len(lost) else None,
+        lost_span=_span(marks, certain),
     )
     result = _effect_delays.with_delays(run, journey, i, marks, result)
     if len(queued) and state.get("read_at") and run.faults:
@@ -165,12 +175,19 @@ def _count(
         result = _effect_delays.with_open_backlog(
             run, result, since, state["read_at"], blamed(run, marks.due(queued))[0]
         )
-    return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats))
+    fault_of = {number: fault for _, number, fault in losses}
+    dated = tuple((marks.due(number), fault_of[number]) for number in certain.tolist())
+    return Counted(result, marks.due(lost), marks.due(twice), (*losses, *repeats), dated)
 
 
-def allowed_losses(run: Recording) -> int:
-    """`lost_writes` is about the workload, and without one about each effect."""
-    return 0 if run.experiment.workload else run.experiment.expect.lost_writes or 0
+def _span(marks: Marks, passes: Numbers) -> float | None:
+    return round(float(np.ptp(marks.due(passes))) / 1e9, 6) if len(passes) else None
+
+
+def allowed_losses(run: Recording) -> Objectives:
+    """An experiment's own limits are about its workload, and without one about each effect."""
+    experiment = run.experiment
+    return experiment.objectives if experiment.workload else experiment.limits
 
 
 def _unread(effect: Effect, why: str, acknowledged: int) -> Counted:
@@ -222,8 +239,12 @@ def judgement(run: Recording, journey: str, result: EffectResult) -> Judgement:
     counts |= {DUPLICATED: result.duplicated, PARTIAL: result.partial or None}
     counts |= {"still queued": result.missing} if result.still_arriving else {}
     measured = ", ".join(f"{count:,} {kind}" for kind, count in counts.items() if count is not None)
-    allowed = f", at most {allowed_losses(run):,} lost" if allowed_losses(run) else ""
-    expected = f"each write {result.times.replace('-', ' ')}{allowed}"
+    allowed = allowed_losses(run)
+    expected = ", ".join(
+        filter(None, [f"each write {result.times.replace('-', ' ')}", allowed.loss_in_words])
+    )
+    if allowed.rpo and result.lost_span:
+        measured = measured.replace(LOST, f"{LOST} over {text.seconds(result.lost_span)}", 1)
     expected += f", and only with {' or '.join(result.requires)}" if result.partial else ""
     measured = "not tested" if result.verdict is Verdict.UNKNOWN else measured
     return Judgement(f"{journey}: {NAME}{result.name}", result.verdict, result.headline, expected, measured)

@@ -34,6 +34,7 @@ from engine.judge.result_parts.journey_result import (
     UNTESTED,
     JourneyResult,
     JourneyUnderFault,
+    Loss,
 )
 from engine.records.samples import Status
 from engine.records.verdict import Judgement, Verdict
@@ -117,6 +118,7 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         replace(
             blame.added_to(answers.added_to(_under(run, state, fault, recovery, usual["p50"]), fault), fault),
             lost=wrong[LOST, fault.id],
+            loss=_loss(run, fault, effects),
             duplicated=wrong[DUPLICATED, fault.id],
             partial=wrong[PARTIAL, fault.id],
             first_failure=first_failure(run, failures, fault),
@@ -138,6 +140,11 @@ def _figures(run: Recording, i: int, recoveries: Sequence[Recovery], effects: li
         varying_answers=answers.varying,
         usually_blamed=blame.usual,
     )
+
+
+def _loss(run: Recording, fault: Fault, effects: Sequence[Counted]) -> Loss | None:
+    times = {due for effect in effects for due, blamed in effect.certain if blamed == fault.id}
+    return Loss(len(times), run.at(min(times)), run.at(max(times))) if times else None
 
 
 def _under(

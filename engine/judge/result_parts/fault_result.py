@@ -63,6 +63,9 @@ class Fault(JsonObject):
         tuple[str, ...], "the nodes that stayed a second leader until chaosboard demoted them"
     ] = ()
     is_graceful: Annotated[bool, "whether it asked its nodes to shut down, which is not a crash"] = False
+    needed_rollback: Annotated[bool, "whether the users' errors or late work lasted until its rollback"] = (
+        False
+    )
 
     def __post_init__(self) -> None:
         if self.untested and not self.untested_cause:
@@ -82,6 +85,11 @@ class Fault(JsonObject):
     def late(self) -> float:
         """By how many seconds the injection was late; 0 where that is no more than it usually takes."""
         return lateness(self.due_at, self.injected_at)
+
+    @property
+    def lasted(self) -> float:
+        """The seconds until its rollback began; 0 without a rollback."""
+        return 0.0 if self.healing_at is None else self.healing_at - self.injected_at
 
     def has(self, traits: FaultTrait) -> bool:
         """Whether its kind has one of these traits. A kind that is no longer installed has none."""

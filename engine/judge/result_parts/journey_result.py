@@ -133,9 +133,9 @@ class EffectResult(JsonObject):
     within: Annotated[float | None, "its own limit, if it has one"] = None
     why_not_counted: Annotated[str, "empty where it was read to the end"] = ""
     store: Annotated[str, "the service whose database it reads; empty for a request or a command"] = ""
-    lost_span: Annotated[float | None, "the time from the first to the last lost pass; null without one"] = (
-        None
-    )
+    lost_span: Annotated[
+        float | None, "the time from the first to the last pass that is lost for certain; null without one"
+    ] = None
     delays: Annotated[tuple[DelayPoint, ...], "at most 100, for a chart"] = ()
     backlog: Annotated[Backlog | None, "null unless a fault made writes late"] = None
     found_later: Annotated[
@@ -174,6 +174,15 @@ class EffectResult(JsonObject):
         """The number of lost, duplicated and partial marks."""
         lost = self.missing if self.lost_without_fault else self.lost
         return (lost or 0) + (self.duplicated or 0) + (self.partial or 0)
+
+
+@dataclass(frozen=True)
+class Loss(JsonObject):
+    """The passes that lost an effect for certain."""
+
+    passes: int
+    first_at: Annotated[float, "when the first of them began"]
+    last_at: float
 
 
 @dataclass(frozen=True)
@@ -216,6 +225,7 @@ class JourneyUnderFault(JsonObject):
     refused: Annotated[int, "those of them that were refused, although they lack an effect"] = 0
     never_done: Annotated[str, "that effect"] = ""
     first_blamed: Annotated[FailedRequest | None, "the request of the first pass in `blamed`"] = None
+    loss: Annotated[Loss | None, "`lost` without those that may still arrive; null if none remain"] = None
 
 
 @dataclass(frozen=True)

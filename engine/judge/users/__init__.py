@@ -19,7 +19,7 @@ from engine.judge.users.late_work import with_late_work
 from engine.judge.users.limits import AFTER_ROLLBACK, IMPACT, LIMITS, P99, RECOVER, judged, why_unmeasured
 from engine.judge.users.live import live_tiles, with_pending_lock
 from engine.judge.users.live_cluster import live_cluster_tiles
-from engine.judge.users.outage_end import back_with, with_outage_end
+from engine.judge.users.outage_end import back_with, mark_needed_rollbacks, with_outage_end
 from engine.judge.users.recovery_tile import AT_THE_STOP, recovery_note, severity, users_note
 from engine.judge.users.sources import from_events, from_recording
 from engine.judge.users.tile import Tile
@@ -43,6 +43,7 @@ from engine.judge.users.words import (
     when_lost,
     words_of,
 )
+from engine.judge.users.writes import time_of_loss
 
 __all__ = [
     "AFTER_ROLLBACK",
@@ -75,6 +76,7 @@ __all__ = [
     "kind_of",
     "live_cluster_tiles",
     "live_tiles",
+    "mark_needed_rollbacks",
     "merged",
     "outage_in_words",
     "recovery_note",
@@ -83,6 +85,7 @@ __all__ = [
     "severity",
     "slow_above",
     "tiles",
+    "time_of_loss",
     "user_probes",
     "users_note",
     "victims",

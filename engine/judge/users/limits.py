@@ -1,5 +1,6 @@
 """Judges the limits of `expect` that apply to users, by the figures that the result shows."""
 
+import math
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -8,9 +9,10 @@ from engine.experiment.tolerance import Comparison
 from engine.formats import text
 from engine.judge.expectations import NOT_RECOVERED, out_of_bound, timed
 from engine.judge.recording import Recording
-from engine.judge.result import Result, Users
+from engine.judge.result import Fault, Result, Users
 from engine.judge.users.basis import PROCESS_CHECKS, UNUSED
 from engine.judge.users.impact import SLOWER
+from engine.judge.users.outage_end import awaits_recovery
 from engine.judge.users.unused_services import why_unused
 from engine.judge.users.words import what_users_met
 from engine.records.verdict import Judgement, Verdict
@@ -26,23 +28,28 @@ ALLOWED = dict(zip(IMPACTS, ("unaffected", "no errors", "not down", "any"), stri
 
 def judged(run: Recording, result: Result, unchecked: bool) -> list[Judgement]:
     """`unchecked` says that many of the users' checks were not made, so that a recovery may only seem late."""
-    expect = run.experiment.expect
+    experiment, expect = run.experiment, run.experiment.expect
     stated = {
         IMPACT: expect.impact and ALLOWED[expect.impact],
         P99: expect.users_p99 and expect.users_p99.text(),
-        RECOVER: _at_most(expect.users_recover_within),
+        RECOVER: _at_most(experiment.limits.rto) or ("before the rollback" if experiment.tests_rto else ""),
         AFTER_ROLLBACK: _at_most(expect.users_recover_after_rollback),
     }
     if expect.impact == SLOWER and result.users and result.users.timed_out:
         stated[IMPACT] = "no errors or timeouts"
+    is_recovery_measured = False
     if result.impact and result.users:
         found = {judgement.name: judgement for judgement in _measured(run, result, result.users, unchecked)}
-        why = "it could not be measured"
+        why, is_recovery_measured = "it could not be measured", RECOVER in found
     elif why := why_unmeasured(run, result):
         line = f"Impact on users not measured: {why}"
         found = {name: Judgement(name, Verdict.UNKNOWN, line, measured="not tested") for name in stated}
     else:
         found, why = {}, "no request during a fault"
+    # The RTO applies to other experiments too, but only where they measure the users' recovery.
+    is_about_recovery = expect.users_recover_within or (experiment.tests_rto and not experiment.exited)
+    if not (is_recovery_measured or is_about_recovery):
+        stated[RECOVER] = ""
     return [
         replace(found.get(name) or _not_tested(name, why), expected=expected)
         for name, expected in stated.items()
@@ -70,8 +77,9 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         yield _latency(expect.users_p99, users)
     if unchecked or any(fault.ended_by_restart for fault in result.faults):
         return
+    rto = run.experiment.limits.rto or (math.inf if run.experiment.tests_rto else None)
     for name, limit, took, words in (
-        (RECOVER, expect.users_recover_within, recovery.time_to_recover_from_injected, "Recovery took"),
+        (RECOVER, rto, recovery.time_to_recover_from_injected, "Recovery took"),
         (
             AFTER_ROLLBACK,
             expect.users_recover_after_rollback,
@@ -86,13 +94,41 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
         elif not recovery.broken:
             yield Judgement(name, Verdict.HELD, "No outage for users", measured="no outage")
         elif took is not None:
-            yield timed(
-                name, f"{words} at least" if recovery.at_least else words, took, limit, recovery.held_back
-            )
+            what = f"{words} at least" if recovery.at_least else words
+            in_time = _timed(name, what, took, limit, recovery.held_back)
+            yield _unless_by_rollback(run, result, in_time) if name == RECOVER else in_time
         elif result.ending == "finished":
             waited = text.limit(run.waited_for_recovery, "duration")
             line = f"Users were still affected {waited} after the rollback"
             yield Judgement(name, Verdict.VIOLATED, line, measured=NOT_RECOVERED)
+
+
+def _timed(name: str, what: str, took: float, limit: float, uncertainty: float) -> Judgement:
+    if limit == math.inf:
+        return Judgement(name, Verdict.HELD, f"{what} {text.seconds(took)}", measured=text.seconds(took))
+    return timed(name, what, took, limit, uncertainty)
+
+
+def _unless_by_rollback(run: Recording, result: Result, in_time: Judgement) -> Judgement:
+    """A fault that stays until users have recovered must not need its rollback."""
+    needed = [fault for fault in result.faults if fault.needed_rollback and awaits_recovery(run, fault)]
+    if not needed:
+        return in_time
+    fault, rto = max(needed, key=lambda each: each.lasted), run.experiment.limits.rto
+    if rto is None or fault.lasted >= rto:
+        line = f"Users recovered only after the rollback, {text.seconds(fault.lasted)} after the fault began"
+        return replace(in_time, verdict=Verdict.VIOLATED, headline=line)
+    if in_time.verdict is Verdict.VIOLATED or result.ending != "finished":
+        return in_time
+    return replace(
+        in_time, verdict=Verdict.UNKNOWN, headline=why_too_short(fault, rto), measured="not tested"
+    )
+
+
+def why_too_short(fault: Fault, rto: float) -> str:
+    """Says that a fault ended before users had recovered, and before the RTO had passed."""
+    lasted, limit = text.seconds(fault.lasted), text.limit(rto, "duration")
+    return f"RTO not tested: the fault was limited to {lasted}, and users may need up to {limit}"
 
 
 def _latency(bound: Comparison, users: Users) -> Judgement:

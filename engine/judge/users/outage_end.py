@@ -1,5 +1,6 @@
 """Who ended the outage: the service itself, or chaosboard by its rollback."""
 
+import math
 from dataclasses import replace
 
 from engine.faults import FaultTrait
@@ -39,6 +40,37 @@ def with_outage_end(run: Recording, result: Result) -> Result:
     words = f"The outage lasted until chaosboard ended the fault after {lasted}"
     words += f", and {text.seconds(rest)} more." if rest >= SAME_MOMENT else "."
     return replace(result, outage_ended_by=ROLLBACK, service_recovery_time=rest, outage_end_text=words)
+
+
+def mark_needed_rollbacks(run: Recording, result: Result) -> Result:
+    """Marks each fault under which the users' errors or late work lasted until its rollback."""
+    users = result.users
+    journeys = [probe for probe in result.probes if probe.journey and users and users.source == "journeys"]
+    outages = [outage for recovery in (result.user_recovery, *journeys) for outage in recovery.outages]
+    periods = [(outage.start, math.inf if outage.end is None else outage.end) for outage in outages]
+    periods += [(backlog.start, backlog.end) for backlog in result.backlogs]
+
+    def was_needed(fault: Fault) -> bool:
+        moves_leader = fault.has(FaultTrait.FAILS_OVER | FaultTrait.HANDS_OVER)
+        if fault.healing_at is None or fault.started_by_rollback is False or moves_leader:
+            return False
+        rollback = fault.healing_at + fault.own_wait
+        # Where only some requests fail, the last ones before the rollback may succeed by chance.
+        proof = run.experiment.recovery.stable / 2 if awaits_recovery(run, fault) else 0.0
+        return any(
+            start < rollback and end > max(rollback - proof, fault.injected_at) for start, end in periods
+        )
+
+    faults = tuple(replace(fault, needed_rollback=was_needed(fault)) for fault in result.faults)
+    return replace(result, faults=faults)
+
+
+def awaits_recovery(run: Recording, fault: Fault) -> bool:
+    """Returns whether the fault was to stay until users had recovered."""
+    planned = fault_of(run, fault)
+    return any(
+        step.fault is planned and step.until and step.until.recovered for step in run.experiment.faults
+    )
 
 
 def _ended_with_failover(result: Result, fault: Fault, ended: float) -> bool:

@@ -154,6 +154,16 @@ def _latency(result: Result, users: Users) -> Tile:
 
 
 def _lost(result: Result) -> Tile:
+    """Adds the time of the loss, and the RPO that it was compared with."""
+    tile, rpo = _lost_count(result), result.limits and result.limits.rpo
+    if not result.lost_for:
+        return tile
+    note = f"{text.seconds(result.lost_for)} of data"
+    note += f", limit {text.limit(rpo, 'duration')}" if rpo else ""
+    return tile._replace(notes=[*tile.notes[:1], note, *tile.notes[1:]])
+
+
+def _lost_count(result: Result) -> Tile:
     """Of the journey with the worst fate. The workload's test data leads only where no other loss is known."""
     writes, operations = journey_words.worst(result.journeys), result.operations
     lost, total = (operations.lost, operations.acknowledged or 0) if operations else (None, 0)

@@ -3,7 +3,6 @@
 import asyncio
 import math
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from engine.journeys import Journey, recorded
@@ -64,10 +63,15 @@ class Track:
         """Starts to time the arrivals. Unless `with_requests`, it leaves out the effects that ask the application."""
         journey = self.player.journey
         self._following = [
-            asyncio.create_task(watch.follow(has_own_pages=journey.has_own_pages(effect)))
-            for effect, watch in zip(journey.effects, self.effects, strict=True)
+            asyncio.create_task(
+                watch.follow(self._arrivals_file(i), has_own_pages=journey.has_own_pages(effect))
+            )
+            for i, (effect, watch) in enumerate(zip(journey.effects, self.effects, strict=True))
             if with_requests or not effect.request
         ]
+
+    def _arrivals_file(self, effect: int) -> Path:
+        return recorded.arrivals_file(self._directory, self.number, effect)
 
     async def read_effects(self, acknowledged: Numbers, rolled_back: int) -> None:
         """After the last pass. One more, which is not recorded, tells a capped list from a store that lost its data."""
@@ -75,8 +79,7 @@ class Track:
             task.cancel()
         await asyncio.gather(*(effect.read_at_end(acknowledged, rolled_back) for effect in self.effects))
         for i, effect in enumerate(self.effects):
-            with suppress(OSError):  # the report then has no delay
-                effect.arrivals.save(recorded.arrivals_file(self._directory, self.number, i))
+            effect.arrivals.save(self._arrivals_file(i))
         if doubtful := [effect for effect in self.effects if effect.may_be_capped(acknowledged)]:
             number = self.marks.number(self.unique_now())
             await self.player.play(self.marks.mark(number))

@@ -23,6 +23,7 @@ from engine.assessment.plans.plan_scope import probe_of
 from engine.drivers.shared import backends
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment, sizes
+from engine.experiment.objectives import Objectives, strictest
 from engine.formats.json_object import Json
 from engine.formats.text import join
 from engine.inspection.checks import unreachable
@@ -94,15 +95,18 @@ class Described:
             self.application.settings.get("fail_on", DEFECTS if self.application.has_tests else FINDINGS)
         )
 
+    @property
+    def objectives(self) -> Objectives:
+        return strictest([self.application.objectives, self.file.expect.loss])
+
     def add_settings(self, options: Options) -> Options:
         """Returns the options of a command with the file's settings and objectives, where the command has none."""
-        settings, objectives = self.application.settings, self.application.objectives
+        settings = self.application.settings
         names = ("restart", "allow_data_loss", "locks", "like")
-        limits = objectives.max_lost_writes, self.file.expect.lost_writes
         options = replace(
             options,
             failover_command=options.failover_command or self.failover_command,
-            max_lost_writes=int(min((limit for limit in limits if limit is not None), default=0)),
+            objectives=self.objectives,
             **{name: getattr(options, name) or settings[name] for name in names if name in settings},
         )
         if _chooses_tests(options):
@@ -129,7 +133,9 @@ class Described:
         """With the services and abort conditions that the file has now, also for a step that was planned earlier."""
         self.service(step.service)
         if not step.is_experiment:
-            planned = replace(Experiment.from_dict(step.document), targets=self.services)
+            planned = replace(
+                Experiment.from_dict(step.document), targets=self.services, objectives=self.objectives
+            )
             return assess_aborts.guarded(planned, step, self.file)
         for saved in self.application.experiments:
             if saved.experiment.name == step.title:
@@ -144,7 +150,7 @@ class Described:
             replaced = {journey["name"] for journey in own}
             kept = (journey for journey in service.journeys if journey.get("name") not in replaced)
             services.append(replace(service, journeys=(*own, *kept)))
-        return replace(experiment, targets=tuple(services))
+        return replace(experiment, targets=tuple(services), objectives=self.objectives)
 
     def service(self, name: str) -> Target:
         for service in self.services:

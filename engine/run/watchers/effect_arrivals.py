@@ -1,6 +1,7 @@
 """Records when each test ID first showed in the readings of a data check."""
 
 from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -14,6 +15,7 @@ class Arrivals:
 
     def __init__(self) -> None:
         self._rows = np.zeros(0, recorded.ARRIVAL)
+        self._saved = 0  # rows
         self._read_at = 0  # when the latest whole reading began
         self.asked_at: dict[int, int] = {}  # when a reading of single passes last lacked each of them
 
@@ -29,4 +31,9 @@ class Arrivals:
             self._read_at = began
 
     def save(self, file: Path) -> None:
-        self._rows.tofile(file)
+        """Appends the new rows, so that the runner can read the file meanwhile."""
+        with suppress(OSError), file.open("ab") as stream:  # the report then has no delay
+            stream.truncate(self._saved * self._rows.itemsize)
+            stream.write(self._rows[self._saved :].tobytes())
+            stream.flush()
+            self._saved = len(self._rows)

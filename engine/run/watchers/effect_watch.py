@@ -106,8 +106,8 @@ class EffectWatch:
         if self._pending is not None:
             self._pending.add(number)
 
-    async def follow(self, *, has_own_pages: bool) -> None:
-        """Reads until it is canceled, so that each arrival has a time.
+    async def follow(self, file: Path, *, has_own_pages: bool) -> None:
+        """Reads until it is canceled, so that each arrival has a time. It keeps these times in `file`.
 
         An expensive reading takes at most a quarter of the time. One that only a fault has slowed is repeated soon.
         """
@@ -118,6 +118,7 @@ class EffectWatch:
             with suppress(Failure, TimeoutError):
                 async with asyncio.timeout(FOLLOW_TIMEOUT):
                     await (self._read() if self._pending is None else self._read_pending(self._pending))
+            self.arrivals.save(file)
             rest = FOLLOW_REST * min(self._recent, default=0.0)
             await asyncio.sleep(max(FOLLOW_INTERVAL, rest))  # nothing announces an effect
 

@@ -21,6 +21,7 @@ from engine.records import samples
 from engine.records.samples import LineTail, Samples, Status, Tail
 from engine.run.injection.window import FaultWindow
 from engine.run.live_figures.live_metrics import LiveMetrics
+from engine.run.watchers.user_recovery import UserRecovery
 from engine.runtime.clock import NS, now_ns
 
 LOOK_INTERVAL = NS // 4
@@ -56,6 +57,7 @@ class UntilWatch:
         self._passes: Samples = np.zeros(0, samples.DTYPE)
         self._checks = self._passes
         self._call_file, self._calls = LineTail(directory / call_log.FILE_NAME), CallLog()
+        self._recovery = UserRecovery(metrics, directory, self._began)
         hits_all = {node.name for node in metrics.target.nodes} <= set(window.nodes)  # as a partition does
         self._former = self._leaders() if hits_all else set(window.nodes)  # these count as no new leader
 
@@ -68,6 +70,8 @@ class UntilWatch:
             return False
         before, self._looked_at, lasted = self._looked_at, now, (now - self._began) / NS
         self._calls.add(self._call_file.read())
+        if until.recovered and not self._recovery.is_decided():
+            return False
         if self._fails_over and not self._has_failed_over():
             return False
         if self._window.hit_nothing and self._can_hit_no_more():

@@ -253,3 +253,42 @@ def test_a_run_on_a_worker_times_the_writes_that_waited_for_it(folder: Path, app
     (effect,) = result.journeys[0].effects
     assert (effect.lost, len(recorded.arrivals(folder / "run", 0, 0))) == (0, len(app.orders))
     assert effect.delay is None or effect.delay == pytest.approx(max(waits), abs=1)  # None on a busy machine
+
+
+@pytest.mark.parametrize("resumes", [True, False])
+def test_a_fault_stays_until_queued_work_arrives_or_the_rto_has_passed(
+    folder: Path, app: Application, resumes: bool
+) -> None:
+    held: list[str] = []
+
+    def enqueue(asked: Asked) -> Answer:
+        with app.lock:
+            answer = app.shop(asked)
+            held.append(app.orders.pop())
+        if resumes and len(held) >= 60:  # 3 s of orders
+            resume()
+        return answer
+
+    def resume() -> None:
+        with app.lock:
+            app.routes.pop("POST /orders", None)
+            app.orders += held
+            held.clear()
+
+    result = perform(
+        folder,
+        app,
+        {"active": lambda: app.routes.update({"POST /orders": enqueue}), "clean": resume},
+        target="worker",
+        targets=[
+            app.service("worker", kind="worker", driver={"memory": {}}).to_dict(),
+            app.service(journeys=[ORDER]).to_dict(),
+        ],
+        watch=["shop"],
+        faults=[{"for": "100s", "until": "recovered", "pause": {"nodes": "all"}}],
+        objectives={"rto": "60s" if resumes else "3s"},
+    )
+
+    assert 3 < result.faults[0].lasted < 30
+    assert result.needed_rollback is not resumes
+    assert result.doubt or result.verdict == ("held" if resumes else "violated")

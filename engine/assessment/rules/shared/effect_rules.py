@@ -45,7 +45,8 @@ def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], b
             listed = [mark for mark in effect.marks if mark.kind == kind]
             own = list(filter(is_own, listed))
             is_open = kind == LOST and (effect.still_arriving or effect.lost is None)
-            if own and effect.verdict is Verdict.VIOLATED and not is_open:
+            is_allowed = kind == LOST and effect.verdict is Verdict.HELD  # by the objectives, as a risk
+            if own and (effect.verdict is Verdict.VIOLATED or is_allowed) and not is_open:
                 total = (effect.lost if kind == LOST else effect.duplicated) or 0
                 selected.append(Wrong(journey, effect, own, total if len(own) == len(listed) else len(own)))
     return sorted(selected, key=lambda wrong: -wrong.number)

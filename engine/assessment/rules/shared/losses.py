@@ -1,6 +1,7 @@
 """Who lost an effect: a store that forgot it, a consumer that stopped, or a service that dropped it."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -10,15 +11,18 @@ from engine.assessment.advice import Store, diagnosis, has_failed_over
 from engine.assessment.diagnosis.stopped_effects import final_exits, stopped_by
 from engine.assessment.finding_evidence import logged_errors
 from engine.assessment.questions import Trait
-from engine.assessment.rules import History, Outcome
+from engine.assessment.rules import Found, History, Outcome
 from engine.assessment.rules.shared import effect_rules
 from engine.assessment.rules.shared.effect_rules import Wrong
+from engine.assessment.signs import objective_figures
 from engine.assessment.signs.observations import Observation
 from engine.assessment.signs.outage_signs import is_back
+from engine.formats import text
 from engine.judge.result import Fault
 from engine.judge.result_parts.journey_result import LOST, UNAFFECTED
 from engine.target import WORKER
 
+WITHIN_OBJECTIVES = 15  # harm
 GAP = 1.5  # times the pause between two passes, within which they count as neighbors
 KILL_TIME = 1.0  # seconds after the injection in which a node may still acknowledge a write
 
@@ -59,6 +63,20 @@ def cleared(observation: Observation, losses: dict[Cause, Loss]) -> Iterator[Out
     """For a rule that has no cause among the losses. Jobs that were never taken show nothing about it."""
     is_explained = bool(losses) and losses.keys() <= {Cause.FORGOTTEN, Cause.DROPPED}
     return effect_rules.counted(observation, LOST, blamed_elsewhere=is_explained)
+
+
+def compare_with_objectives(observation: Observation, found: Found) -> Found:
+    """Turns the finding of a loss into a risk if the objectives allow that loss. Queued work is no such loss."""
+    loss, limits = objective_figures.loss_under([observation]), observation.plan.objectives
+    has_queued = any(effect.stalled for journey in observation.journeys for effect in journey.whole.effects)
+    if has_queued or not (loss.writes and limits.allows_loss(loss.writes, loss.seconds)):
+        return found
+    if limits.rpo is None:
+        clause = f", which the objective of {limits.max_lost_writes:,} allows"
+    else:
+        lost_for, rpo = text.seconds(loss.seconds), text.limit(limits.rpo, "duration")
+        clause = f". That is {lost_for} of data, which the RPO of {rpo} allows"
+    return replace(found, text=found.text + clause, is_risk=True, harm=WITHIN_OBJECTIVES)
 
 
 def may_forget(observation: Observation) -> bool:

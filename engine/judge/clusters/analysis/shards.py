@@ -82,12 +82,13 @@ def add_shard_losses(operations: Operations, shards: Sequence[Shard]) -> Operati
         checked=None if operations.checked is None else operations.checked + written,
         read_back=None if operations.read_back is None else operations.read_back + written - lost,
         lost=(operations.lost or 0) + lost,
+        lost_span=None,  # the times of these writes are not recorded
     )
 
 
 def judge_shards(run: Recording, shards: Sequence[Shard]) -> list[Judgement]:
     """No checker sees these writes, so a loss fails the run here unless the experiment has a limit for it."""
-    if run.experiment.expect.lost_writes is not None or not (lost := sum(each.lost or 0 for each in shards)):
+    if run.experiment.limits.limits_loss or not (lost := sum(each.lost or 0 for each in shards)):
         return []
     losing = text.count(sum(bool(each.lost) for each in shards), "shard")
     line = f"{text.count(lost, 'acknowledged write')} lost on {losing}"

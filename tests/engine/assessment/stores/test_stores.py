@@ -13,6 +13,7 @@ from engine.assessment.reports import baseline, formats
 from engine.assessment.reports.reporting import report
 from engine.assessment.result import Report
 from engine.errors import BadInput, Refused
+from engine.experiment.objectives import Objectives
 from engine.judge.clusters.single_leader import AS_BEFORE
 from engine.judge.result import LeaderChange, Result
 from engine.judge.result_parts.cluster_result import CatchUp, Replica, Takeover, WritePause
@@ -206,7 +207,10 @@ def test_reads_that_keep_failing_are_no_finding_on_a_busy_host(is_busy, kinds):
 
 def test_a_loss_within_the_objective_is_a_risk():
     for lost, is_risk in ((5, True), (6, False)):
-        found = assessed(at("all-crash", lambda result, lost=lost: losing(result, lost)), max_lost_writes=5)
+        found = assessed(
+            at("all-crash", lambda result, lost=lost: losing(result, lost)),
+            objectives=Objectives(max_lost_writes=5),
+        )
         assert [each.is_risk for each in found.findings] == [is_risk]
         assert "lost no writes" not in found.headline
 

@@ -196,7 +196,6 @@ async def test_a_backlog_of_own_pages_is_timed_by_a_sample(
     async with asyncio.timeout(DEADLINE):
         while len(recorded.arrivals(tmp_path, 0, 0)) < len(numbers):
             await asyncio.sleep(0.01)
-            watch.arrivals.save(recorded.arrivals_file(tmp_path, 0, 0))
     asked = len(rounds)
     await track.read_effects(np.array(numbers), 0)
     await track.player.close()

@@ -215,7 +215,7 @@ def test_a_listed_question_still_spares_existing_data(
 
 def test_the_objectives_of_a_file_limit_the_lost_writes() -> None:
     described = Described.of_document({"targets": [SIMULATED], "objectives": {"max_lost_writes": 5}})
-    assert described.add_settings(Options()).max_lost_writes == 5
+    assert described.add_settings(Options()).objectives.max_lost_writes == 5
 
 
 def test_an_exported_experiment_takes_the_services_of_the_file(

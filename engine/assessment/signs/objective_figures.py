@@ -1,0 +1,79 @@
+"""The recovery time and the data loss under the faults of a question, which the objectives limit."""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from engine.assessment.cluster import measured
+from engine.assessment.signs.observations import Observation
+
+
+class DataLoss(NamedTuple):
+    writes: int | None = None  # that are lost for certain; None if that was not checked
+    seconds: float | None = None  # from the first of them to the last; None if unknown
+
+
+class Outage(NamedTuple):
+    """The longest time in which users got errors, or by which accepted work was late."""
+
+    seconds: float | None  # None if unknown, or without a recovery
+    after_rollback: float = 0.0  # the part of it
+    has_ended: bool = True
+    is_lower_bound: bool = False
+
+
+def loss_under(observations: Sequence[Observation]) -> DataLoss:
+    """Takes observations of one question in one run. Its faults count together, such as a partition and a kill."""
+    first = observations[0]
+    if first.step.writes_data:
+        lost = measured.lost(first.result)
+        if lost and first.result.operations:
+            return DataLoss(lost, first.result.operations.lost_span)
+        return DataLoss(lost, None if lost is None else 0.0)
+    journeys = {each.name: each.whole for observation in observations for each in observation.journeys}
+    effects = [effect for journey in journeys.values() for effect in journey.effects if effect.acknowledged]
+    own = [
+        under
+        for journey in journeys.values()
+        for under in journey.faults
+        if first.step.question(under.fault) == first.question
+    ]
+    if losses := [under.loss for under in own if under.loss]:
+        seconds = max(loss.last_at for loss in losses) - min(loss.first_at for loss in losses)
+        return DataLoss(sum(loss.passes for loss in losses), round(seconds, 6))
+    if not any(effect.lost is not None for effect in effects):
+        return DataLoss()
+    if not (lost := sum(under.lost for under in own)):
+        return DataLoss(0, 0.0)
+    # These may still be queued, or an earlier release has counted them without their times.
+    return DataLoss() if any(effect.stalled for effect in effects) else DataLoss(lost)
+
+
+def outage_under(observation: Observation) -> Outage:
+    """Of a store's workload, or else of the journey that took longest."""
+    if observation.step.writes_data:
+        return _pause_of_writes(observation)
+    journeys = [journey.under for journey in observation.journeys]
+    backlogs = [each for each in observation.result.backlogs if each.fault == observation.fault.id]
+    if not all(under.recovered for under in journeys) or any(backlog.is_open for backlog in backlogs):
+        return Outage(None, has_ended=False)
+    if observation.recovery_doubt:
+        return Outage(None)
+    outages = [
+        Outage(under.time_to_recover_from_injected or 0.0, under.time_to_recover_from_healed or 0.0)
+        for under in journeys
+    ]
+    outages += [
+        Outage(backlog.excess, backlog.after_rollback, is_lower_bound=backlog.is_lower_bound)
+        for backlog in backlogs
+    ]
+    return max(outages, key=lambda outage: outage.seconds or 0.0, default=Outage(None))
+
+
+def _pause_of_writes(observation: Observation) -> Outage:
+    if not observation.result.faults:
+        return Outage(None)
+    if not (pause := measured.pause(observation.result)):
+        return Outage(0.0)
+    if pause.in_doubt or not pause.resumed:
+        return Outage(None, has_ended=pause.resumed)
+    return Outage(pause.duration, pause.after_rollback or 0.0)
