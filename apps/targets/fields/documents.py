@@ -7,7 +7,7 @@ from engine.parameters import Parameter, parameters
 
 KEYS = Fields(
     "name target targets connection steady_state watch workload baseline faults together seed recovery "
-    "abort_when expect journeys load stored_journeys surge pace exited burst"
+    "abort_when expect journeys load stored_journeys surge pace exited burst objectives"
 )
 OF_A_CHECK = Fields("service every timeout default_timeout tolerance entry", visible="name probe")
 OF_A_STEP = Fields("at for pulse moments until service during")
