@@ -2,6 +2,7 @@ from django.contrib.auth.decorators import login_not_required
 from django.urls import include, path, re_path
 from django.views.generic import RedirectView
 
+from apps.applications.recovery import views as recovery
 from apps.monitors.heartbeats import views as heartbeats
 from chaosboard import views
 from chaosboard.api import api
@@ -15,6 +16,8 @@ urlpatterns = [
     path("people/<int:pk>/deactivate/", deactivation.deactivate, name="deactivate"),
     path("people/<int:pk>/link/", deactivation.give_link, name="password_link"),
     path("", include("apps.reports.urls")),
+    path("shared/recovery/<str:token>/", recovery.show_shared, name="shared_recovery"),
+    path("shared/recovery/<str:token>/<slug:form>", recovery.show_shared, name="shared_recovery_file"),
     path("shared/", include("apps.reports.shared_urls")),
     path("services/", include("apps.targets.urls")),
     path("services/", include("apps.monitors.urls")),

@@ -187,6 +187,9 @@ class VisibleManager(Manager.from_queryset(VisibleRows)):  # type: ignore[misc] 
 @lru_cache(maxsize=1024)  # a page builds dozens of these conditions
 def rows(model: type[Model], places: frozenset[Place]) -> Q:
     """By columns of the table itself, never by a join: conditional updates must stay a single statement."""
+    if own_rule := getattr(model, "rows_in", None):  # for rows that outlive the row that they follow
+        condition: Q = own_rule(places)
+        return condition
     way = way_to_team(model)
     if not way:  # the teams themselves
         return Q(pk__in=[place.team for place in places])

@@ -1,6 +1,7 @@
 from django.urls import path
 
 from apps.applications import actions, views
+from apps.applications.recovery import views as recovery
 
 app_name = "applications"
 urlpatterns = [
@@ -15,4 +16,13 @@ urlpatterns = [
     path("<int:pk>/choose/", actions.choose, name="choose"),
     path("<int:pk>/run/", actions.run, name="run"),
     path("<int:pk>/tests/<int:test>/remove/", actions.remove, name="remove"),
+    path("<int:pk>/recovery/", recovery.show_report, name="recovery"),
+    path("<int:pk>/recovery/report/<slug:form>", recovery.export_report, name="export_recovery"),
+    path("<int:pk>/recovery/sign/", recovery.sign_report, name="sign"),
+    path("<int:pk>/recovery/share/", recovery.share_report, name="share_recovery"),
+    path("signed/", recovery.list_signed, name="signed_list"),
+    path("signed/<int:signed>/", recovery.show_report, name="signed"),
+    path("signed/<int:signed>/report/<slug:form>", recovery.export_report, name="export_signed"),
+    path("signed/<int:signed>/share/", recovery.share_report, name="share_signed"),
+    path("shares/<int:pk>/revoke/", recovery.revoke_link, name="revoke"),
 ]

@@ -111,6 +111,8 @@ WATCHED = (
     Watched("reports.Share", "report link", LINK_FIELDS, label=lambda link: f"{link.pk} to run {link.run_id}"),
     Watched("assessments.AssessmentShare", "assessment link", LINK_FIELDS),
     Watched("dashboard.OverviewShare", "Overview link", (*LINK_FIELDS, "period"), label=lambda link: str(link.pk)),
+    Watched("applications.RecoveryShare", "recovery report link", (*LINK_FIELDS, "subject")),
+    Watched("applications.SignedReport", "signed report", ("signed_by", "environment", "headline", "checksum")),
     Watched("weekly.Subscription", "weekly e-mail", ("wanted", "address", "day", "hour", "timezone"),
             label=lambda row: str(row.user)),
     Watched("schedules.Schedule", "schedule",

@@ -25,6 +25,7 @@ from chaosboard.api import (
     findings,
     histories,
     journeys,
+    recovery_reports,
     reports,
     retention,
     runs,
@@ -64,6 +65,7 @@ api.add_router("/services", _node_metrics.router, tags=["services"])
 api.add_router("/services", _maintenance.router, tags=["services"])
 api.add_router("/services", _heartbeats.router, tags=["heartbeats"])
 api.add_router("/applications", application_files.router, tags=["applications"])
+api.add_router("/applications", recovery_reports.router, tags=["applications"])
 api.add_router("/discovery", discovery.router, tags=["services"])
 api.add_router("/incidents", _incidents.router, tags=["incidents"])
 api.add_router("/experiments", experiments.router, tags=["experiments"])

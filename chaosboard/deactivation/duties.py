@@ -11,6 +11,7 @@ from django.utils import timezone
 
 from apps.accounts.roles import Role, sight
 from apps.accounts.visibility import seeing
+from apps.applications.models import RecoveryShare
 from apps.assessments import consent
 from apps.assessments import services as assessments
 from apps.assessments.models import Assessment, AssessmentShare
@@ -272,6 +273,32 @@ class AssessmentLinkDuty(LinkDuty):
         return service
 
 
+class RecoveryLinkDuty(LinkDuty):
+    kind, noun = "recoverylink", "Link to a recovery report"
+
+    @staticmethod
+    def find_rows(user: User) -> list[RecoveryShare]:
+        return list(RecoveryShare.objects.filter(_unended_links_of(user)))
+
+    @property
+    def name(self) -> str:
+        return f"{self.row.signed.application if self.row.signed else self.service}: {self.row.subject}"
+
+    @property
+    def url(self) -> str:
+        return str(self.row.report_url)
+
+    @property
+    def service(self) -> Target:
+        service: Target = self.row.entry
+        return service
+
+    def permits(self, successor: User) -> bool:
+        """A signed report outlives its service."""
+        with seeing(sight(successor, Role.OWNER)):
+            return bool(RecoveryShare.objects.filter(pk=self.row.pk).exists())
+
+
 class OverviewLinkDuty(Duty):
     kind, noun, ending = "overview", "Link to the Overview", "Revoke"
 
@@ -322,6 +349,7 @@ KINDS: tuple[type[Duty], ...] = (
     RunDuty,
     ReportLinkDuty,
     AssessmentLinkDuty,
+    RecoveryLinkDuty,
     OverviewLinkDuty,
     WeeklyMailDuty,
 )

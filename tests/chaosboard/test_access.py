@@ -46,6 +46,8 @@ OPEN = {
     "/shared/assessment/x/x",
     "/shared/overview/x/",
     "/shared/overview/x/x",
+    "/shared/recovery/x/",
+    "/shared/recovery/x/x",
     "/status/x/",
     "/status/x/wall/",
     f"{API}openapi.json",

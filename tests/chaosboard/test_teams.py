@@ -3,6 +3,7 @@
 `test_every_answer.py` searches the answers about the rows of the own team.
 """
 
+import json
 from datetime import timedelta
 
 import pytest
@@ -16,6 +17,9 @@ from apps.accounts import teams, visibility
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.accounts.visibility import VisibleManager, way_to_team
+from apps.applications.models import RecoveryShare, SignedReport
+from apps.applications.recovery.periods import read_period
+from apps.applications.recovery.report import Report
 from apps.experiments.models import Experiment, ExperimentVersion, SavedTemplate
 from apps.histories.models import History
 from apps.journeys.models import Journey
@@ -108,6 +112,10 @@ def fill(team: Team, pk: int = PK, name: str = NAME) -> None:
     ShownService.objects.create(page=page, target=of, name=name)
     Share.objects.create(pk=pk, run=run, ends_at=now + timedelta(days=1))
     Attachment.objects.create(pk=pk, run=run, filename=f"{name}.txt", size=1)
+    report = Report.from_present_figures(of, read_period("", ""))
+    about = {"pk": pk, "entry": of, "first_day": report.period.first, "last_day": report.period.last}
+    SignedReport.objects.create(**about, application=name, document=json.dumps(report.document), runs=[])
+    RecoveryShare.objects.create(**about, ends_at=now + timedelta(days=1))
 
 
 def sent(client: Client, method: str, path: str) -> tuple[int, str]:

@@ -12,6 +12,9 @@ from django.utils import timezone
 from apps.accounts import services as accounts
 from apps.accounts import teams
 from apps.accounts.roles import Role
+from apps.applications.recovery import services as recovery
+from apps.applications.recovery.periods import quick_choices
+from apps.applications.recovery.report import Report
 from apps.assessments import finding_list, findings
 from apps.assessments.models import Finding
 from apps.audit.origin import acting
@@ -194,6 +197,8 @@ def fill():
         user=admin, made_by="admin", period=Period.WEEK, ends_at=ago(days=-7)
     )
     Setup.objects.create(target=journey.target, requested_by="admin", state=Setup.State.DONE, journey=journey)
+    report = Report.from_present_figures(assessment.target, quick_choices()["Last 30 days"])
+    signed = recovery.sign_report(report, report.checksum, "Reviewed with the team.", "anna")
 
     pages = addresses(
         service=journey.target_id,
@@ -212,8 +217,10 @@ def fill():
         "experiments:edit": reverse("experiments:edit", args=[runnable.pk]),
         **{
             f"applications:{tab}": reverse(f"applications:{tab}", args=[assessment.target_id])
-            for tab in ("detail", "map", "findings", "history", "edit")
+            for tab in ("detail", "map", "findings", "history", "edit", "recovery")
         },
+        "applications:signed": signed.get_absolute_url(),
+        "shared_recovery": recovery.share_report(report, 7, "anna").get_absolute_url(),
         "assessments:detail": assessment.get_absolute_url(),
         "assessments:shared": assessment.shares.create(
             made_by="ben", ends_at=ago(days=-7)

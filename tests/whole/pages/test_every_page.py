@@ -39,7 +39,8 @@ NO_PAGES = {
     "assessments:assign", "monitors:replace_heartbeat", "monitors:delete_heartbeat", "monitors:delete_maintenance",
     "experiments:add_to_list",
     "applications:propose", "applications:choose", "applications:run", "applications:remove",
-    "applications:download",
+    "applications:download", "applications:export_recovery", "applications:export_signed", "shared_recovery_file",
+    "applications:sign", "applications:share_recovery", "applications:share_signed", "applications:revoke",
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "experiments:ways", "assessments:progress",

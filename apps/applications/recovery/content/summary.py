@@ -1,0 +1,152 @@
+"""The sentences and the key figures of a recovery report."""
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+
+from apps.applications.recovery.content.words import (
+    OBJECTIVES,
+    day_in_words,
+    limit_in_words,
+    list_in_words,
+)
+from apps.applications.recovery.periods import Period
+from apps.assessments.lists import states
+from apps.assessments.lists.period import Figures, StateOfObjective
+from apps.assessments.lists.period.findings import ACCEPTED, FIXED, OPEN
+from apps.assessments.lists.period.parts import EXCEEDED, MET, NOT_SET
+from apps.dashboard.overview.key_figures import Tile
+from engine.formats.text import count, seconds, uncapitalize
+
+
+def headline(figures: Figures) -> str:
+    """Speaks of objectives only if each test that passed has also met them. A test may have limits of its own."""
+    name, tally = figures.application, figures.tally
+    if not tally.total:
+        return f"{name} had no tests"
+    if tally.never_run == tally.total:
+        return f"{name} was not tested"
+    tests = f"{tally.passed:,} of {count(tally.total, 'test')}"
+    if tally.passed == tally.total:
+        tests = "its test" if tally.total == 1 else f"all {tally.total:,} tests"
+    passed = {test.id for test in figures.tests if test.state == states.PASSED}
+    objectives = (figures.rto, figures.rpo, figures.max_lost_writes)
+    met = {key for each in objectives for key in each.met_in}
+    undecided = {key for each in objectives for key in each.open_in}
+    if passed and passed <= met - undecided:
+        return f"{name} met its objectives in {tests}"
+    return f"{name} passed {tests}"
+
+
+def tiles(figures: Figures) -> list[Tile]:
+    return [_recovery_tile(figures.rto), _loss_tile(figures), _runs_tile(figures), _findings_tile(figures)]
+
+
+def _recovery_tile(rto: StateOfObjective) -> Tile:
+    if rto.worst is None:
+        measured = "not measured"
+    elif rto.worst == math.inf:
+        measured = "a test did not recover"
+    else:
+        measured = (
+            f"at most {seconds(rto.worst)} in the latest runs"
+            if rto.worst
+            else "no outage in the latest runs"
+        )
+    name = (
+        f"Recovery time (RTO {limit_in_words('rto', rto.limit)})"
+        if rto.state != NOT_SET
+        else "Recovery time (RTO)"
+    )
+    return _objective_tile("rto", name, rto, measured)
+
+
+def _loss_tile(figures: Figures) -> Tile:
+    """Shows the worse of the RPO and the limit on lost writes."""
+    rpo, writes = figures.rpo, figures.max_lost_writes
+    if writes.worst is None:
+        measured = "not checked"
+    elif writes.worst:
+        most = seconds(rpo.worst) if rpo.worst else count(int(writes.worst), "write")
+        measured = f"at most {most} in the latest runs"
+    else:
+        measured = "none in the latest runs"
+    given = [each for each in (rpo, writes) if each.state != NOT_SET]
+    limits = (f"{'RPO' if each is rpo else 'max'} {limit_in_words(each.key, each.limit)}" for each in given)
+    worse = min(given, key=lambda each: (each.state != EXCEEDED, each.state == MET), default=rpo)
+    return _objective_tile("rpo", f"Data loss ({', '.join(limits) or 'RPO'})", worse, measured)
+
+
+def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: str) -> Tile:
+    if objective.exceeded_in:
+        note = f"in {count(len(objective.exceeded_in), 'test')}, at the end of the period"
+    elif objective.open_in:
+        note = f"not shown by {count(len(objective.open_in), 'test')} · {measured}"
+    else:
+        note = measured
+    return Tile(key, name, objective.word, "" if objective.pill == "unknown" else objective.pill, note)
+
+
+def _runs_tile(figures: Figures) -> Tile:
+    totals, skipped = figures.totals, len(figures.not_covered.skipped)
+    counts = {"failed": totals.failed, "scheduled": totals.scheduled, "more skipped": skipped}
+    return Tile("runs", "Runs", f"{totals.runs:,}", "", _counts_in_words(counts))
+
+
+def _findings_tile(figures: Figures) -> Tile:
+    found = Counter(finding.state for finding in figures.findings)
+    note = _counts_in_words({"fixed and verified": found[FIXED], "accepted": found[ACCEPTED]})
+    return Tile("findings", "Findings", f"{found[OPEN]:,} open" if found[OPEN] else "None open", "", note)
+
+
+def _counts_in_words(counts: dict[str, int]) -> str:
+    return " · ".join(f"{number:,} {words}" for words, number in counts.items() if number)
+
+
+def changes_of_objectives(figures: Figures, period: Period) -> Iterator[str]:
+    for change in figures.changes_of_objectives:
+        day = day_in_words(change.at, period)
+        for key, name in OBJECTIVES.items():
+            before, after = getattr(change.before, key), getattr(change.after, key)
+            if before == after:
+                continue
+            if before is None:
+                yield f"The {name} was set to {limit_in_words(key, after)} on {day}."
+            elif after is None:
+                yield f"The {name} of {limit_in_words(key, before)} was removed on {day}."
+            else:
+                yield f"The {name} changed from {limit_in_words(key, before)} to {limit_in_words(key, after)} on {day}."
+
+
+def not_covered(figures: Figures, period: Period) -> Iterator[str]:
+    gaps = figures.not_covered
+    if gaps.never_run:
+        yield f"Never tested: {', '.join(f'“{test.title}”' for test in gaps.never_run)}."
+    if gaps.not_run_in_period:
+        yield f"Not tested in this period: {', '.join(f'“{test.title}”' for test in gaps.not_run_in_period)}."
+    if outdated := [test for test in figures.tests if test.state == states.OUTDATED and test.runs]:
+        yield f"Outdated result: {', '.join(f'“{test.title}”' for test in outdated)}."
+    if unchecked := [test for test in figures.tests if test.latest and test.latest.lost is None]:
+        yield f"Data loss was not checked in {list_in_words(f'“{test.title}”' for test in unchecked)}."
+    yield from _skipped_runs(figures, period)
+    if figures.runs:
+        yield f"All tests ran in the environment {gaps.environment}, {_load_in_words(gaps.load)}."
+    yield f"{gaps.backups} Failures without a test were not measured."
+    yield from gaps.unknown
+
+
+def _skipped_runs(figures: Figures, period: Period) -> Iterator[str]:
+    days = defaultdict(list)
+    for skipped in figures.not_covered.skipped:
+        days[skipped.title, skipped.reason].append(day_in_words(skipped.at, period))
+    for (title, reason), own in days.items():
+        runs = f"{count(len(own), 'scheduled run')} of {f'“{title}”' if title else 'all tests'}"
+        why = f" ({uncapitalize(reason).rstrip('.')})" if reason else ""
+        yield f"{runs} {'was' if len(own) == 1 else 'were'} skipped, on {list_in_words(own)}{why}."
+
+
+def _load_in_words(load: tuple[float, float] | None) -> str:
+    if load is None:
+        return "with no recorded load"
+    rates = dict.fromkeys(f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}" for rate in load)
+    return f"at a load of {' to '.join(rates)} journeys or operations a second"

@@ -1,0 +1,17 @@
+"""What signed reports need of old runs, and what becomes of reports and links when their service is deleted."""
+
+from collections.abc import Iterator
+
+from apps.applications.models import RecoveryShare, SignedReport
+from apps.targets.models import Target
+
+
+def needed_runs() -> Iterator[int]:
+    for runs in SignedReport._base_manager.values_list("runs", flat=True).iterator():
+        yield from runs
+
+
+def end_with_service(target: Target) -> None:
+    """Leaves the signed reports with the service's team, and deletes the links to unsigned ones."""
+    SignedReport._base_manager.filter(entry=target).update(last_team=target.team_id)
+    RecoveryShare._base_manager.filter(entry=target, signed=None).delete()

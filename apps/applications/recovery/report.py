@@ -1,0 +1,93 @@
+"""A recovery report as one document. Each page and each file shows such a document, so a signed one can't change."""
+
+import hashlib
+from dataclasses import dataclass
+from typing import Self
+
+import orjson
+from django.conf import settings
+from django.urls import reverse
+from django.utils import timezone
+
+from apps.applications.models import SignedReport
+from apps.applications.recovery.content import chart, records, summary, tables
+from apps.applications.recovery.periods import Period, local
+from apps.assessments.lists.period import Figures, figures_of
+from apps.targets.hidden import as_team_of
+from apps.targets.models import Target
+from engine.formats.json_object import Json
+
+MAX_SHOWN = 300  # runs on a page or on paper. JSON and CSV have all of them.
+
+
+@dataclass(frozen=True)
+class Report:
+    """`entry` is the key of the application's entry service.
+
+    Signed documents are stored, so each key that a later release adds must be read with a default.
+    """
+
+    entry: int
+    period: Period
+    document: Json
+    signed: SignedReport | None = None
+
+    @classmethod
+    def from_present_figures(cls, entry: Target, period: Period) -> Self:
+        """Returns the report as the application's team reads it, so that all its readers get the same one."""
+        with as_team_of(entry):
+            figures = figures_of(entry, period.start, min(period.end, timezone.now()))
+        return cls(entry.pk, period, orjson.loads(orjson.dumps(_compose_document(figures, period))))
+
+    @classmethod
+    def from_signed(cls, signed: SignedReport) -> Self:
+        return cls(signed.entry_id, signed.period, orjson.loads(signed.document), signed)
+
+    @property
+    def checksum(self) -> str:
+        """It changes with each word and each figure."""
+        return hashlib.sha256(orjson.dumps(self.document)).hexdigest()
+
+    @property
+    def run_numbers(self) -> list[int]:
+        """These are all runs that it names, including those from before its period."""
+        found = self.document["records"]
+        named = {row["run"] for kind in ("runs", "tests", "findings") for row in found[kind]}
+        return sorted((named | {finding["verified_in"] for finding in found["findings"]}) - {None})
+
+    @property
+    def path(self) -> str:
+        """The addresses of its files and actions begin with this."""
+        if self.signed:
+            return self.signed.get_absolute_url()
+        return reverse("applications:recovery", args=[self.entry])
+
+    @property
+    def query(self) -> str:
+        return "" if self.signed else f"?{self.period.query}"
+
+
+def _compose_document(figures: Figures, period: Period) -> Json:
+    is_over = figures.end == period.end
+    last_day = period.last if is_over else local(figures.end).date()
+    runs = list(tables.runs(figures, period))
+    return {
+        "application": figures.application,
+        "environment": figures.environment,
+        "period": str(period),
+        "time_zone": settings.TIME_ZONE,
+        "last_day": f"{last_day.day} {last_day:%B %Y}",
+        "is_over": is_over,
+        "headline": summary.headline(figures),
+        "tiles": [tile._asdict() for tile in summary.tiles(figures)],
+        "changes": list(summary.changes_of_objectives(figures, period)),
+        "tests": list(tables.tests(figures, period)),
+        "chart": chart.chart(figures, period),
+        "failures": list(tables.failures(figures, period)),
+        "findings": list(tables.findings(figures, period)),
+        "incidents": list(tables.incidents(figures, period)),
+        "not_covered": list(summary.not_covered(figures, period)),
+        "people": list(tables.people(figures, period)),
+        "runs": runs[-MAX_SHOWN:],
+        "records": records.records(figures, period),
+    }
