@@ -5,20 +5,47 @@ The statements hold nothing but the quoted names of a model, so `noqa` stands be
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
+from operator import attrgetter
 from typing import Any
 
 import orjson
 from django.db import DEFAULT_DB_ALIAS, connection, connections
-from django.db.models import DateTimeField, JSONField, Model, QuerySet
+from django.db.models import DateTimeField, JSONField, Model, Q, QuerySet
 
 Row = Sequence[Any]
 
 
-def in_batches(rows: QuerySet[Any], size: int) -> Iterator[Any]:
-    """As `rows.iterator(size)`, which holds all rows in memory without a server-side cursor. PgBouncer allows none."""
-    keys = list(dict.fromkeys(rows.values_list("pk", flat=True)))
-    for first in range(0, len(keys), size):
-        yield from rows.filter(pk__in=keys[first : first + size])
+def in_fixed_order(rows: QuerySet[Any]) -> QuerySet[Any]:
+    """Adds the key to the order, so that no two rows are equal in it. Groups must be ordered by what they share."""
+    order = [str(column) for column in rows.query.order_by or rows.model._meta.ordering]
+    is_fixed = rows.query.group_by or {"pk", "id"} & {column.lstrip("-") for column in order}
+    return rows.order_by(*order) if is_fixed else rows.order_by(*order, "pk")
+
+
+def position_of(row: Any, rows: QuerySet[Any]) -> list[Any]:
+    """Returns the values of a row in the columns that order `rows`. None of these columns may be null."""
+    names = [str(column).lstrip("-") for column in rows.query.order_by]
+    return [
+        row[name] if isinstance(row, dict) else attrgetter(name.replace("__", "."))(row) for name in names
+    ]
+
+
+def after(rows: QuerySet[Any], position: Sequence[Any]) -> QuerySet[Any]:
+    """Returns the rows that follow a position. Unlike an offset, it stays in place when rows come and go."""
+    later, equal = Q(), Q()
+    for column, value in zip(map(str, rows.query.order_by), position, strict=True):
+        name, comparison = (column[1:], "lt") if column.startswith("-") else (column, "gt")
+        later |= equal & Q((f"{name}__{comparison}", value))
+        equal &= Q((name, value))
+    return rows.filter(later)
+
+
+def in_batches(rows: QuerySet[Any], size: int) -> Iterator[list[Any]]:
+    """`rows.iterator(size)` would hold all rows in memory without a server-side cursor. PgBouncer allows none."""
+    remaining = rows = in_fixed_order(rows)
+    while batch := list(remaining[:size]):
+        remaining = after(rows, position_of(batch[-1], rows))
+        yield batch
 
 
 def update(model: type[Model], fields: Sequence[str], rows: Iterable[Row]) -> None:

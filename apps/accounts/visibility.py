@@ -119,7 +119,12 @@ def all_that_is_seen() -> Any:
 def as_this_request(stream: Iterator[T]) -> Iterator[T]:
     """A stream is read after its request has ended, and with it the limit to the teams of the caller."""
     context = copy_context()
-    return iter(lambda: context.run(next, stream, None), None)
+
+    def read() -> T | None:
+        current()._known.clear()  # it would grow with each row
+        return next(stream, None)
+
+    return iter(lambda: context.run(read), None)
 
 
 def key() -> tuple[Places, Places]:

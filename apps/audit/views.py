@@ -1,5 +1,6 @@
 from collections.abc import Iterable, Iterator
 from datetime import UTC, date, datetime, time
+from itertools import chain
 from typing import Any
 
 from django.db.models import QuerySet
@@ -70,7 +71,7 @@ def _day(text: str) -> datetime | None:
 def rows(found: QuerySet[Entry]) -> Iterator[Iterable[Any]]:
     """A row for each changed value, or one for an entry without any."""
     yield COLUMNS
-    for entry in in_batches(found, 500):
+    for entry in chain.from_iterable(in_batches(found, 500)):
         facts = (
             entry.at.astimezone(UTC).isoformat(),
             entry.by,

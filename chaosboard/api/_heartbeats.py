@@ -6,13 +6,14 @@ from typing import Any
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from django.utils import timezone
-from ninja import Field, Router, Schema, Status
+from ninja import Field, Query, Router, Schema, Status
 
 from apps.audit import versions
 from apps.monitors import heartbeats as _heartbeats
 from apps.monitors.models import Heartbeat
 from apps.targets.models import Target
 from chaosboard.api.answers import VERSION, body, request_schema, take_version
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.formats.json_object import Json
 
 router = Router()
@@ -52,13 +53,14 @@ class HeartbeatWithUrl(HeartbeatInfo):
         return _heartbeats.url_of(heartbeat)
 
 
-class Heartbeats(Schema):
+class Heartbeats(Listed):
     heartbeats: list[HeartbeatInfo]
 
 
 @router.get("/{int:pk}/heartbeats", response=Heartbeats, summary="List the heartbeats of a service")
-def index(request: HttpRequest, pk: int) -> Any:
-    return {"heartbeats": versions.with_versions(get_object_or_404(Target, pk=pk).heartbeats.all())}
+def index(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    rows = get_object_or_404(Target, pk=pk).heartbeats.all()
+    return page_or_all(request, Heartbeats, rows, asked, "name", prepare=versions.with_versions)
 
 
 @router.post(

@@ -9,8 +9,8 @@ from ninja import Field, Query, Router, Schema
 
 from apps.monitors import incidents, story
 from apps.monitors.models import Incident
-from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem
 
 router = Router()
@@ -72,13 +72,19 @@ class IncidentDetail(IncidentInfo):
     reproduce: str = Field(alias="experiment.url", description="the page with the matching experiment")
 
 
+class IncidentFilter(Page):
+    cause: Literal["real", "unconfirmed", "runs", "all"] = Field(
+        "real", description="`real` includes the `unconfirmed` ones, which have a `doubt`"
+    )
+
+
 class Incidents(Listed):
     incidents: list[IncidentInfo]
 
 
 @router.get("", response=Incidents, summary="List incidents, newest first")
-def index(request: HttpRequest, asked: Query[Page], cause: Literal["real", "runs", "all"] = "real") -> Any:
-    rows = _ALL.filter(story.CAUSES[cause]).defer("logs")
+def index(request: HttpRequest, asked: Query[IncidentFilter]) -> Any:
+    rows = _ALL.filter((story.TABS | story.CAUSES)[asked.cause]).defer("logs")
     return page_or_all(request, Incidents, rows, asked, "target__name", "answer", prepare=story.summaries)
 
 

@@ -5,11 +5,12 @@ from typing import Any
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
-from ninja import Router, Schema, Status
+from ninja import Query, Router, Schema, Status
 
 from apps.monitors.maintenance import plans
 from apps.monitors.models import PlannedMaintenance
 from apps.targets.models import Target
+from chaosboard.api.lists import Listed, Page, page_or_all
 
 router = Router()
 
@@ -21,15 +22,16 @@ class MaintenancePlan(Schema):
     next_at: datetime
 
 
-class MaintenancePlans(Schema):
+class MaintenancePlans(Listed):
     maintenance: list[MaintenancePlan]
 
 
 @router.get(
     "/{int:pk}/maintenance", response=MaintenancePlans, summary="List the planned maintenance of a service"
 )
-def index(request: HttpRequest, pk: int) -> Any:
-    return {"maintenance": get_object_or_404(Target, pk=pk).planned_maintenance.all()}
+def index(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    rows = get_object_or_404(Target, pk=pk).planned_maintenance.all()
+    return page_or_all(request, MaintenancePlans, rows, asked, "when", "timezone")
 
 
 @router.delete("/maintenance/{int:pk}", response={204: None}, summary="Delete planned maintenance")

@@ -12,8 +12,8 @@ from apps.notifications.forms import RouteForm
 from apps.notifications.models import Delivery, Route
 from apps.notifications.providers import AddressForm, Provider, provider_of, unused_fields
 from apps.targets.names import find_service
-from chaosboard.api.answers import VERSION, Listed, Page, body, request_schema, take_version
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.answers import VERSION, body, request_schema, take_version
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 

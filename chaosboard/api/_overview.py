@@ -5,13 +5,14 @@ from typing import Any
 
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
-from ninja import Field, Router, Schema, Status
+from ninja import Field, Query, Router, Schema, Status
 
 from apps.dashboard import overview
 from apps.dashboard.models import Period
 from apps.dashboard.overview import sharing
 from apps.reports.services import take_back
 from chaosboard.api.answers import body
+from chaosboard.api.lists import Listed, Page, page_or_all
 from chaosboard.api.reports import DAYS, Link
 
 router = Router()
@@ -42,7 +43,7 @@ class OverviewLink(Link):
     period: int
 
 
-class OverviewLinks(Schema):
+class OverviewLinks(Listed):
     shares: list[OverviewLink]
 
 
@@ -58,8 +59,8 @@ def export(request: HttpRequest, form: str, period: Period = Period.WEEK, zone: 
 
 
 @router.get("/shares", response=OverviewLinks, summary="List your shared links of the Overview")
-def shares(request: HttpRequest) -> Any:
-    return {"shares": sharing.links_of(request.user)}
+def shares(request: HttpRequest, asked: Query[Page]) -> Any:
+    return page_or_all(request, OverviewLinks, sharing.links_of(request.user), asked, "made_by")
 
 
 @router.post("/shares", response={201: OverviewLink}, summary="Share the Overview", openapi_extra=DAYS)

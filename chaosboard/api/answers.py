@@ -2,17 +2,14 @@
 
 from collections.abc import Collection
 from typing import Any
-from urllib.parse import urlencode
 
 from django.core.exceptions import PermissionDenied
 from django.db import OperationalError
-from django.db.models import QuerySet
 from django.http import Http404, HttpRequest, HttpResponse
 from django.http.request import RawPostDataException
-from ninja import Field, NinjaAPI, Schema
+from ninja import NinjaAPI
 from ninja.errors import AuthenticationError, HttpError, ValidationError
 
-from apps import paging
 from apps.accounts.models import INVALID_TOKEN
 from engine.errors import BadInput, EngineError, Problem
 from engine.formats import document
@@ -63,33 +60,6 @@ def request_schema(properties: Json, required: list[str]) -> Json:
 def response_schema(schema: Json) -> Json:
     """The `openapi_extra` of an endpoint that answers what is described elsewhere."""
     return {"responses": {200: {"content": {"application/json": {"schema": schema}}}}}
-
-
-class Page(Schema):
-    """Which part of a list is asked for."""
-
-    q: str = Field("", description="only rows that contain these words")
-    page: int = Field(1, ge=1, le=1_000_000, description="without `page` and `limit`, the list has all rows")
-    limit: int = Field(100, ge=1, le=1000, description="rows in a page, where `page` or `limit` is given")
-
-
-class Listed(Schema):
-    """What every list says of itself; `next` is the address of the next page, null after the last."""
-
-    total: int
-    next: str | None
-
-
-def listed(
-    request: HttpRequest, rows: QuerySet[Any], asked: Page, *columns: str
-) -> tuple[list[Any], dict[str, Any]]:
-    """The rows of the page that is asked for, and the fields of `Listed`; `columns` are searched."""
-    found = paging.matching(rows, paging.search_text(asked.q), *columns)
-    end = asked.page * asked.limit
-    total = found.count()
-    following = {**request.GET.dict(), "page": asked.page + 1}
-    following_page = f"{request.path}?{urlencode(following)}" if end < total else None
-    return list(found[end - asked.limit : end]), {"total": total, "next": following_page}
 
 
 def problem(where: str, message: str, line: int | None = None) -> Json:

@@ -17,10 +17,10 @@ from apps.assessments.lists.models import SETTINGS, ListedTest, ListOfTests, sho
 from apps.audit import versions
 from apps.experiments.models import Experiment
 from apps.targets.models import Target
-from chaosboard.api.answers import VERSION, Listed, Page, body, optional_body, request_schema, take_version
+from chaosboard.api.answers import VERSION, body, optional_body, request_schema, take_version
 from chaosboard.api.approvals import CONFIRM
 from chaosboard.api.assessments import OPTIONS, STARTED, started
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem, Refused
 from engine.formats.json_object import Json
 
@@ -60,6 +60,11 @@ class ApplicationSummary(Schema):
     service: str = Field(description="its entry service")
     environment: str
     counts: CountsOfTests
+
+
+class ApplicationFilter(Page):
+    name: str = ""
+    environment: str = ""
 
 
 class Applications(Listed):
@@ -193,17 +198,17 @@ def _pick(data: Json, key: str, rows: dict[Any, Any]) -> list[Any]:
 
 
 @router.get("", response=Applications, summary="List applications, with the counts of their tests")
-def index(request: HttpRequest, asked: Query[Page], name: str = "", environment: str = "") -> Any:
+def index(request: HttpRequest, asked: Query[ApplicationFilter]) -> Any:
     """`name` may be ENVIRONMENT/NAME. The list then has that application, or the status is 400."""
-    matching = [lookup.find(name, environment)] if name else lookup.search(asked.q)
-    found = {one.pk: one for one in matching if environment in ("", one.entry.environment.name)}
+    matching = [lookup.find(asked.name, asked.environment)] if asked.name else lookup.search(asked.q)
+    found = {one.pk: one for one in matching if asked.environment in ("", one.entry.environment.name)}
 
     def summarize(entries: Sequence[Target]) -> list[Json]:
         by_entry = states.of_applications(entry.pk for entry in entries)
         return [_summary(found[entry.pk], states.tally(by_entry[entry.pk])) for entry in entries]
 
-    entries = Target.objects.filter(pk__in=found).only("pk").order_by("name", "pk")
-    return page_or_all(request, Applications, entries, asked.model_copy(update={"q": ""}), prepare=summarize)
+    entries = Target.objects.filter(pk__in=found).only("name").order_by("name", "pk")
+    return page_or_all(request, Applications, entries, asked, prepare=summarize)
 
 
 @router.get("/{int:pk}", response=Application, summary="Get an application with the state of each test")

@@ -10,8 +10,9 @@ from ninja import Field, Query, Router, Schema, Status
 from apps.runs import services
 from apps.runs.controls import approvals
 from apps.runs.models import Approval
-from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.lists import page_or_all
+from apps.runs.pages.approval_views import SEARCHED
+from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from chaosboard.api.runs import RunSummary
 from engine.errors import BadInput, Problem
 
@@ -70,7 +71,7 @@ def confirmation(request: HttpRequest) -> str:
 
 @router.get("", response=Approvals, summary="List approvals, newest first")
 def index(request: HttpRequest, asked: Query[Page]) -> Any:
-    return page_or_all(request, Approvals, ALL.all(), asked, "version__experiment__name", "requested_by")
+    return page_or_all(request, Approvals, ALL.all(), asked, *SEARCHED)
 
 
 @router.get("/{int:pk}", response=ApprovalInfo, summary="Get an approval")

@@ -18,9 +18,9 @@ from apps.reports.services import take_back
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from apps.targets.names import find_row
-from chaosboard.api.answers import Listed, Page, body, optional_body, request_schema, response_schema
+from chaosboard.api.answers import body, optional_body, request_schema, response_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.lists import Listed, Page, page_or_all
 from chaosboard.api.reports import DAYS, Link
 from engine.assessment import Options, Plan, Step
 from engine.assessment.reports import baseline
@@ -138,6 +138,10 @@ class Assessment(AssessmentSummary):
         return list(row.closed_findings.values_list("pk", flat=True))
 
 
+class AssessmentFilter(Page):
+    service: str = ""
+
+
 class Assessments(Listed):
     assessments: list[AssessmentSummary]
 
@@ -146,7 +150,7 @@ class AssessmentLink(Link):
     assessment: int = Field(alias="assessment_id")
 
 
-class AssessmentLinks(Schema):
+class AssessmentLinks(Listed):
     shares: list[AssessmentLink]
 
 
@@ -195,10 +199,13 @@ def begin(request: HttpRequest, pk: int) -> Any:
 
 
 @router.get("/assessments", response=Assessments, summary="List assessments, newest first")
-def index(request: HttpRequest, asked: Query[Page], service: str = "") -> Any:
+def index(request: HttpRequest, asked: Query[AssessmentFilter]) -> Any:
     rows = _all().defer("plan", "report")
-    rows = rows.filter(target=find_row(Target.objects.all(), service, where="service")) if service else rows
-    return page_or_all(request, Assessments, rows, asked, "target__name", "created_by")
+    if asked.service:
+        rows = rows.filter(target=find_row(Target.objects.all(), asked.service, where="service"))
+    return page_or_all(
+        request, Assessments, rows, asked, "target__name", "target__environment__name", "created_by"
+    )
 
 
 @router.get("/assessments/{int:pk}", response=Assessment, summary="Get an assessment with its progress")
@@ -299,8 +306,8 @@ def _exported(row: Row, form: str, old: Report | None) -> HttpResponse:
 @router.get(
     "/assessments/{int:pk}/shares", response=AssessmentLinks, summary="List shared links of an assessment"
 )
-def list_links(request: HttpRequest, pk: int) -> Any:
-    return {"shares": _get(pk).shares.all()}
+def list_links(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    return page_or_all(request, AssessmentLinks, _get(pk).shares.all(), asked, "made_by")
 
 
 @router.post(

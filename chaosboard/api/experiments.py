@@ -10,9 +10,9 @@ from apps.experiments.models import Experiment, with_last_runs
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.services import request_run
 from apps.targets.models import Target
-from chaosboard.api.answers import Listed, Page, body, request_schema
+from chaosboard.api.answers import body, request_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.lists import Listed, Page, page_or_all
 from chaosboard.api.runs import RunSummary
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment as Definition
@@ -54,6 +54,10 @@ class ExperimentSummary(Schema):
     archived: bool
     problem: str = Field(description="why it can't run; empty if it is valid")
     last_run: RunSummary | None
+
+
+class ExperimentFilter(Page):
+    archived: bool = Field(False, description="List only the archived experiments.")
 
 
 class Experiments(Listed):
@@ -115,8 +119,8 @@ class Plan(Schema):
 
 
 @router.get("", response=Experiments, summary="Experiments, by name")
-def index(request: HttpRequest, asked: Query[Page]) -> Any:
-    rows = Experiment.objects.filter(archived=False).select_related("target__environment")
+def index(request: HttpRequest, asked: Query[ExperimentFilter]) -> Any:
+    rows = Experiment.objects.listed().filter(archived=asked.archived).select_related("target__environment")
     return page_or_all(request, Experiments, rows, asked, "name", "target__name", prepare=with_last_runs)
 
 

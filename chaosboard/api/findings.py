@@ -3,6 +3,7 @@
 from datetime import datetime
 from typing import Annotated, Any, Literal
 
+from django.db.models import Q
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from ninja import Field, Query, Router, Schema, Status
@@ -12,10 +13,10 @@ from apps.assessments.models import Finding as Row
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets.models import Target
 from apps.targets.names import find_row
-from chaosboard.api.answers import Listed, Page, body, request_schema
+from chaosboard.api.answers import body, request_schema
 from chaosboard.api.approvals import CONFIRM, Needed, confirmation
 from chaosboard.api.assessments import DATA_LOSS, STARTED, allows_data_loss, started
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.assessment import result
 from engine.formats import trace_links
 
@@ -124,22 +125,27 @@ class Findings(Listed):
     findings: list[Finding]
 
 
+class FindingFilter(Page):
+    state: Literal["open", "accepted", "closed", "all"] = "open"
+    entry: str = ""
+    service: str = Field("", description="that must change")
+    related: bool = Field(False, description="also those that only involve `service`")
+    assignee: str = ""
+
+
 @router.get("", response=Findings, summary="List findings, the most harmful first")
-def index(
-    request: HttpRequest,
-    asked: Query[Page],
-    state: Literal["open", "accepted", "closed", "all"] = "open",
-    entry: str = "",
-    service: Annotated[str, Query(description="that must change")] = "",
-    assignee: str = "",
-) -> Any:
+def index(request: HttpRequest, asked: Query[FindingFilter]) -> Any:
     finding_list.catch_up()
-    rows = ALL.all() if state == "all" else ALL.filter(state=state)
-    rows = rows.filter(target=find_row(Target.objects.all(), entry, where="entry")) if entry else rows
-    if service:
-        found = find_row(Target.objects.all(), service, where="service")
-        rows = rows.filter(service=found) if found else rows.none()
-    rows = rows.filter(assignee__username=assignee.replace("\0", "")) if assignee else rows
+    rows = ALL.all() if asked.state == "all" else ALL.filter(state=asked.state)
+    if asked.entry:
+        rows = rows.filter(target=find_row(Target.objects.all(), asked.entry, where="entry"))
+    if asked.service:
+        if found := find_row(Target.objects.all(), asked.service, where="service"):
+            rows = rows.filter(finding_list.involving(found) if asked.related else Q(service=found))
+        else:
+            rows = rows.none()
+    if asked.assignee:
+        rows = rows.filter(assignee__username=asked.assignee.replace("\0", ""))
     return page_or_all(request, Findings, rows, asked, "target__name")
 
 

@@ -8,8 +8,8 @@ from ninja import Field, Query, Router, Schema, Status
 
 from apps.histories import run_checks, services
 from apps.histories.models import History
-from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.formats.json_object import Json
 
 router = Router()

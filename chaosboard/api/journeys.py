@@ -5,13 +5,14 @@ from typing import Annotated, Any
 from django.db.models import QuerySet
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
-from ninja import Router, Schema, Status
+from ninja import Query, Router, Schema, Status
 
 from apps.audit import versions
 from apps.journeys import pasting, services
 from apps.journeys.models import Journey as Row
 from apps.targets.models import Target
 from chaosboard.api.answers import VERSION, body, request_schema, response_schema, take_version
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json, schema
 from engine.journeys.trial import Trial
@@ -45,7 +46,7 @@ class Journey(Schema):
     next_login_at: Annotated[datetime | None, "the next try after a refused login"]
 
 
-class Journeys(Schema):
+class Journeys(Listed):
     journeys: list[Journey]
 
 
@@ -84,8 +85,9 @@ def _all() -> QuerySet[Row]:
 
 
 @router.get("/{int:pk}/journeys", response=Journeys, summary="Journeys of a service, by name")
-def index(request: HttpRequest, pk: int) -> Any:
-    return {"journeys": _journeys(list(_all().filter(target=get_object_or_404(Target, pk=pk))))}
+def index(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    rows = _all().filter(target=get_object_or_404(Target, pk=pk))
+    return page_or_all(request, Journeys, rows, asked, "name", prepare=_journeys)
 
 
 @router.post("/{int:pk}/journeys", response={201: Journey}, summary="Add a journey", openapi_extra=JOURNEY)

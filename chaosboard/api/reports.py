@@ -5,13 +5,14 @@ from typing import Any
 
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404
-from ninja import Field, Router, Schema, Status
+from ninja import Field, Query, Router, Schema, Status
 
 from apps.reports import services
 from apps.reports.files.exports import FORMATS
 from apps.reports.models import Note, Share
 from apps.runs.models import Run
 from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem, Refused
 
 router = Router()
@@ -40,7 +41,7 @@ class ShareLink(Link):
     run: int = Field(alias="run_id")
 
 
-class ShareLinks(Schema):
+class ShareLinks(Listed):
     shares: list[ShareLink]
 
 
@@ -53,7 +54,7 @@ class ReportNote(Schema):
     at: datetime
 
 
-class ReportNotes(Schema):
+class ReportNotes(Listed):
     notes: list[ReportNote]
 
 
@@ -78,8 +79,8 @@ def report(request: HttpRequest, pk: int, form: str) -> Any:
 
 
 @router.get("/runs/{int:pk}/shares", response=ShareLinks, summary="List shared links of a report")
-def shares(request: HttpRequest, pk: int) -> Any:
-    return {"shares": _run(pk).shares.all()}
+def shares(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    return page_or_all(request, ShareLinks, _run(pk).shares.all(), asked, "made_by")
 
 
 @router.post(
@@ -98,8 +99,8 @@ def take_back(request: HttpRequest, pk: int) -> Any:
 
 
 @router.get("/runs/{int:pk}/notes", response=ReportNotes, summary="List notes on a report")
-def notes(request: HttpRequest, pk: int) -> Any:
-    return {"notes": _run(pk).report_notes.all()}
+def notes(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    return page_or_all(request, ReportNotes, _run(pk).report_notes.all(), asked, "text", "by")
 
 
 @router.post(

@@ -1,12 +1,11 @@
 from dataclasses import fields
 from datetime import datetime
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 from django.db.models import QuerySet
 from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from ninja import Field, Query, Router, Schema, Status
-from pydantic import create_model
 
 from apps.reports import contents
 from apps.runs import results, services
@@ -14,6 +13,7 @@ from apps.runs.models import Run
 from apps.runs.pages import filters
 from apps.runs.scoring import baseline
 from chaosboard.api.answers import body, request_schema, response_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem, Refused
 from engine.formats.json_object import schema
 from engine.judge.result import Result
@@ -36,13 +36,25 @@ EVENTS = response_schema(
 )
 Limit = Annotated[int, Query(ge=1, le=1000)]
 
-# The filter of the page, as query parameters
-RunFilter = create_model(
-    "RunFilter",
-    __base__=Schema,
-    **{part.name: (str, "") for part in fields(filters.Filter) if part.name != "archived"},
-    archived=(bool, Field(False, description="List only the archived runs.")),
-)
+
+class RunFilter(Page):
+    """The filter of the page. An empty value does not filter."""
+
+    is_always_paged = True
+
+    limit: int = Field(50, ge=1, le=1000, description="rows in a page")
+    before: int | None = Field(None, description="only runs with a lower id")
+    state: Literal["", "queued", "running", "done"] = ""
+    verdict: Literal["", "held", "violated", "unknown"] = ""
+    service: str = ""
+    experiment: str = Field("", description="its name or id")
+    by: str = Field("", description="the user who requested the run")
+    since: str = Field("", description="the first day, such as 2027-01-31")
+    until: str = Field("", description="the last day")
+    fault: str = ""
+    tag: str = ""
+    assessment: str = Field("", pattern="^([0-9]*|any)$", description="its id, or `any`")
+    archived: bool = Field(False, description="List only the archived runs.")
 
 
 class RunSummary(Schema):
@@ -86,7 +98,7 @@ class RunSummary(Schema):
         return sorted(getattr(run, "tags", []))
 
 
-class Runs(Schema):
+class Runs(Listed):
     runs: list[RunSummary]
 
 
@@ -137,21 +149,27 @@ def _all() -> QuerySet[Run]:
 
 
 @router.get("", response=Runs, summary="List runs, newest first, with the filters of the page")
-def index(request: HttpRequest, asked: Query[RunFilter], before: int | None = None, limit: Limit = 50) -> Any:
-    wanted = {name: "yes" if value is True else value or "" for name, value in asked.model_dump().items()}
-    if (chosen := filters.Filter(**wanted)).problem:
+def index(request: HttpRequest, asked: Query[RunFilter]) -> Any:
+    for name, day in (("since", asked.since), ("until", asked.until)):
+        if day and not filters.day_of(day):
+            raise BadInput([Problem(name, "Not a day. Write it like 2027-01-31.")])
+    wanted = {part.name: getattr(asked, part.name) for part in fields(filters.Filter)}
+    if (chosen := filters.Filter(**wanted | {"archived": "yes" if asked.archived else ""})).problem:
         raise BadInput([Problem("", chosen.problem)])
-    rows = chosen.rows().filter(archived=bool(wanted["archived"]))
-    page = filters.page(rows, before, size=limit)
-    results.backfill_impact(page.runs)
-    return {"runs": filters.with_tags(page.runs)}
+    rows = chosen.rows().filter(archived=asked.archived)
+    if asked.before is not None:
+        rows = rows.filter(pk__lt=asked.before)
+    return page_or_all(request, Runs, rows, asked, prepare=_completed)
+
+
+def _completed(runs: list[Run]) -> list[Run]:
+    results.backfill_impact(runs)
+    return filters.with_tags(runs)
 
 
 @router.get("/{int:pk}", response=RunSummary, summary="Get a run")
 def get(request: HttpRequest, pk: int) -> Any:
-    (run,) = filters.with_tags([get_object_or_404(_all(), pk=pk)])
-    results.backfill_impact([run])
-    return run
+    return _completed([get_object_or_404(_all(), pk=pk)])[0]
 
 
 @router.get("/{int:pk}/events", summary="List events after number `after`", openapi_extra=EVENTS)

@@ -12,11 +12,11 @@ from apps.notifications.event_kinds import When
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.schedules import services
 from apps.schedules.models import Schedule, with_has_tests
-from chaosboard.api.answers import VERSION, Listed, Page, body, request_schema, take_version
+from chaosboard.api.answers import VERSION, body, request_schema, take_version
 from chaosboard.api.approvals import Needed, confirmation
 from chaosboard.api.assessments import OPTIONS, Chosen
 from chaosboard.api.experiments import OPTIONAL_CONFIRMATION
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.formats import units
 
 router = Router()
@@ -106,7 +106,8 @@ class StartedNow(Schema):
 @router.get("", response=Schedules, summary="Schedules, by experiment")
 def index(request: HttpRequest, asked: Query[Page]) -> Any:
     rows = with_has_tests(Schedule.objects.select_related("experiment__target")).prefetch_related("notify")
-    return page_or_all(request, Schedules, rows, asked, "experiment__name", prepare=versions.with_versions)
+    columns = ("experiment__name", "experiment__target__name")
+    return page_or_all(request, Schedules, rows, asked, *columns, prepare=versions.with_versions)
 
 
 @router.post("", response={201: ScheduleInfo}, summary="Create a schedule", openapi_extra=SCHEDULE)

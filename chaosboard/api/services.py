@@ -6,6 +6,7 @@ from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from ninja import Query, Router, Schema, Status
 
+from apps import paging
 from apps.audit import versions
 from apps.journeys.models import Journey
 from apps.journeys.services import documents
@@ -13,8 +14,9 @@ from apps.monitors import services as monitoring
 from apps.targets import services, uses
 from apps.targets.documents import alert_labels, url_settings
 from apps.targets.models import Node, Target
-from chaosboard.api.answers import VERSION, Listed, Page, body, request_schema, take_version
-from chaosboard.api.lists import page_or_all
+from apps.targets.pages.grouped_list import SEARCHED
+from chaosboard.api.answers import VERSION, body, request_schema, take_version
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.drivers import selectors
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
@@ -209,8 +211,9 @@ def _all() -> QuerySet[Target]:
 
 @router.get("", response=Services, exclude_unset=True, summary="Services, by name")
 def index(request: HttpRequest, asked: Query[Page]) -> Any:
-    columns = ("name", "kind", "environment__name")
-    return page_or_all(request, Services, _all(), asked, *columns, prepare=_services, exclude_unset=True)
+    matching = paging.matching(Target.objects.all(), paging.search_text(asked.q), *SEARCHED)
+    rows = _all().filter(pk__in=matching.values("pk"))  # once, however many of its nodes match
+    return page_or_all(request, Services, rows, asked, prepare=_services, exclude_unset=True)
 
 
 @router.post(

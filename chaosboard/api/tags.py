@@ -2,11 +2,12 @@ from typing import Any
 
 from django.db.models import Count
 from django.http import HttpRequest
-from ninja import Router, Schema
+from ninja import Query, Router, Schema
 
 from apps.runs.models import Label, Run
 from apps.runs.pages import bulk_actions
 from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 
@@ -21,7 +22,7 @@ class Tag(Schema):
     runs: int
 
 
-class Tags(Schema):
+class Tags(Listed):
     tags: list[Tag]
 
 
@@ -34,9 +35,9 @@ class Tagged(Schema):
 
 
 @router.get("/tags", response=Tags, summary="List tags with their number of runs")
-def index(request: HttpRequest) -> Any:
+def index(request: HttpRequest, asked: Query[Page]) -> Any:
     tags = Label.objects.filter(sort=Label.Sort.TAG).values("name").annotate(runs=Count("run"))
-    return {"tags": tags.order_by("name")}
+    return page_or_all(request, Tags, tags.order_by("name"), asked, "name")
 
 
 @router.post(

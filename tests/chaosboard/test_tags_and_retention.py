@@ -28,7 +28,7 @@ def test_runs_are_tagged_found_by_their_tags_and_told_with_them(api: Script) -> 
     assert api("POST", "/tags", {"runs": [second, third], "remove": ["release"]})[1]["removed"] == 2
     assert [run["id"] for run in api("GET", "/runs?tag=release")[1]["runs"]] == [first]
     assert [run["tags"] for run in api("GET", "/runs")[1]["runs"]] == [[], ["v2.0"], ["release", "v2.0"]]
-    assert api("GET", "/tags")[1] == {"tags": [{"name": "release", "runs": 1}, {"name": "v2.0", "runs": 2}]}
+    assert api("GET", "/tags")[1]["tags"] == [{"name": "release", "runs": 1}, {"name": "v2.0", "runs": 2}]
 
 
 @pytest.mark.parametrize(

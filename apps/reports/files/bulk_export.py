@@ -1,6 +1,7 @@
 """Many runs as one table: CSV, streamed, a row a run."""
 
 from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import Any
 
 from django.db.models import QuerySet
@@ -8,8 +9,9 @@ from django.http import HttpRequest, StreamingHttpResponse
 from django.views.decorators.http import require_GET
 
 from apps.accounts.visibility import as_this_request
+from apps.rows import in_batches
 from apps.runs import results
-from apps.runs.models import Run
+from apps.runs.models import Figures, Run
 from apps.runs.pages import filters
 from apps.runs.templatetags.impact import impact_words
 from apps.spreadsheet import download
@@ -29,7 +31,7 @@ MAX_NAMED = 1000  # runs that a query may name one by one
 
 @require_GET
 def export(request: HttpRequest) -> StreamingHttpResponse:
-    return download("runs.csv", as_this_request(rows(chosen(request))))
+    return download("runs.csv", rows(chosen(request)))
 
 
 def chosen(request: HttpRequest) -> QuerySet[Run]:
@@ -41,21 +43,20 @@ def chosen(request: HttpRequest) -> QuerySet[Run]:
 
 
 def rows(runs: QuerySet[Run]) -> Iterator[Iterable[Any]]:
-    yield COLUMNS
-    before: int | None = None
-    while page := filters.page(
-        runs.select_related("version__experiment", "target", "figures"), before, size=BATCH
-    ):
-        results.backfill_impact(page.runs)
-        for run in filters.with_tags(page.runs):
-            yield row(run)
-        if page.older is None:
-            return
-        before = page.older
+    # A join would read a copy of the experiment and the service for each run.
+    narrow = runs.select_related(None).prefetch_related("version__experiment", "target")
+    batches = as_this_request(map(_rows_of, in_batches(narrow, BATCH)))
+    return chain([COLUMNS], chain.from_iterable(batches))
 
 
-def row(run: Run) -> list[Any]:
-    figures = getattr(run, "figures", None)
+def _rows_of(runs: list[Run]) -> list[list[Any]]:
+    results.backfill_impact(runs)
+    stored = Figures.objects.filter(run__in=runs).values_list("run", *FIGURES)
+    figures = {pk: values for pk, *values in stored}
+    return [row(run, figures.get(run.pk, [None] * len(FIGURES))) for run in filters.with_tags(runs)]
+
+
+def row(run: Run, figures: Iterable[Any]) -> list[Any]:
     times = [
         moment.isoformat() if moment else "" for moment in (run.created_at, run.started_at, run.finished_at)
     ]
@@ -72,7 +73,7 @@ def row(run: Run) -> list[Any]:
         run.requested_by,
         run.trigger,
         *times,
-        *(getattr(figures, name, None) for name in FIGURES),
+        *figures,
         " ".join(run.tags),  # type: ignore[attr-defined]  # set by the review
         run.impact,
         run.origin.approved_by,

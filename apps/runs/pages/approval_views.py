@@ -14,12 +14,12 @@ from apps.targets.services import named, remembered
 from engine.errors import BadInput, EngineError
 
 ALL = Approval.objects.select_related("version__experiment__target__environment", "run")
+SEARCHED = ("version__experiment__name", "version__experiment__target__name", "requested_by", "decided_by")
 
 
 @require_safe
 def index(request: HttpRequest) -> HttpResponse:
-    columns = ("version__experiment__name", "version__experiment__target__name", "requested_by", "decided_by")
-    return render(request, "runs/approvals.html", {"listing": paging.listing(ALL, request.GET, *columns)})
+    return render(request, "runs/approvals.html", {"listing": paging.listing(ALL, request.GET, *SEARCHED)})
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

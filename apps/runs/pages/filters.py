@@ -8,7 +8,9 @@ from typing import Any
 from urllib.parse import urlencode
 
 from django.db import connection
-from django.db.models import F, Model, Q, QuerySet
+from django.db.models import Model, Q, QuerySet, Value
+from django.db.models.functions import StrIndex, Upper
+from django.db.models.lookups import GreaterThan
 from django.http import QueryDict
 from django.utils import timezone
 
@@ -23,10 +25,8 @@ from engine.errors import BadInput
 
 PAGE_SIZE = 50
 MAX_VEILED = 2000  # newest runs with several services whose headlines a search of a team converts
-ROWS = (
-    Run.objects.select_related("version__experiment", "target")
-    .defer("result", "target_document", "version__text")
-    .annotate(duration=F("result__duration"))
+ROWS = Run.objects.select_related("version__experiment", "target").defer(
+    "result", "target_document", "version__text"
 )
 VERDICTS = ("held", "violated", "unknown")
 
@@ -94,11 +94,7 @@ class Filter:
 
     def _q(self, rows: QuerySet[Run], value: str) -> QuerySet[Run]:
         """Searches headline, person, experiment, service and tags; a number also finds the run of that number."""
-        experiments = Experiment.objects.filter(name__icontains=value)
-        match = in_headline(value) | Q(requested_by__icontains=value)
-        match |= Q(version__in=list(_versions(experiments)))
-        match |= Q(target__in=list(Target.objects.filter(name__icontains=value).values_list("pk", flat=True)))
-        match |= _tagged(value)
+        match = in_headline(value) | Q(requested_by__icontains=value) | in_names(value) | _tagged(value)
         if (pk := number(value)) is not None:
             match |= Q(pk=pk)
         return rows.filter(match)
@@ -141,9 +137,17 @@ class Filter:
         return rows.filter(_tagged(value))
 
 
+def in_names(text: str) -> Q:
+    """The runs whose experiment or service has `text` in its name. A join would compare each run with each service."""
+    versions = _versions(Experiment.objects.filter(name__icontains=text))
+    services = Target.objects.filter(name__icontains=text).values_list("pk", flat=True)
+    return Q(version__in=list(versions)) | Q(target__in=list(services))
+
+
 def in_headline(text: str) -> Q:
     """The runs whose headline has `text` as the reader sees it: a search must not confirm a hidden name."""
-    stored = Q(headline__icontains=text)
+    # For `icontains`, PostgreSQL expects one match, and then compares each match with each service.
+    stored = Q(GreaterThan(StrIndex(Upper("headline"), Upper(Value(text))), 0))
     if not is_limited() or not hidden.known().hidden:
         return stored
     alone = Q(involved=[]) & Q(involved__isnull=False) & ~Q(headline__icontains=alerts.WORD)

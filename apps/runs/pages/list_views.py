@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from django.contrib import messages
-from django.db.models import Max, QuerySet
+from django.db.models import F, Max, QuerySet
 from django.http import HttpRequest, HttpResponse, QueryDict
 from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
@@ -27,9 +27,8 @@ MAX_TICKED = 1000  # runs in one form
 @require_GET
 def index(request: HttpRequest) -> HttpResponse:
     asked = filters.Filter.of(request.GET)
-    page = filters.page(
-        asked.rows().select_related("figures"), _number(request.GET, "before"), _number(request.GET, "after")
-    )
+    rows = asked.rows().select_related("figures").annotate(duration=F("result__duration"))
+    page = filters.page(rows, _number(request.GET, "before"), _number(request.GET, "after"))
     results.backfill_impact(page.runs, results.MAX_DELAY)
     context = {
         "filter": asked,

@@ -216,7 +216,7 @@ def test_the_api_reads_stores_tries_and_deletes(
     proposed = api("POST", f"{shop.pk}/journeys/read", {"text": f"curl {application.address}/orders"})
     made = api("POST", f"{shop.pk}/journeys", proposed["document"])
     changed = api("PUT", f"journeys/{made['id']}", ORDER)
-    assert api("GET", f"{shop.pk}/journeys") == {"journeys": [changed]}
+    assert api("GET", f"{shop.pk}/journeys") == {"journeys": [changed], "total": 1, "next": None}
     assert api("PUT", f"{shop.pk}", {"description": "new"})["journeys"] == [changed["document"]]
     tried = api("POST", f"journeys/{made['id']}/try")
     assert (tried["error"], tried["mark"]) == ("", application.orders[0]["ref"])
