@@ -316,6 +316,8 @@ LOGGING = {
         "celery.app.trace": {"level": "WARNING"},
         "asyncssh": {"level": "WARNING"},
         "axes": {"level": "WARNING"},
+        "fontTools": {"level": "WARNING"},
+        "weasyprint": {"level": "ERROR"},  # it warns of each style rule that only browsers know
         "fido2": {"level": "WARNING"},
     },
 }

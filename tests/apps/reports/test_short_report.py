@@ -140,3 +140,12 @@ def test_the_full_pdf_has_all_figures_without_their_keys(client):
     text = " ".join(pages_of(client.get(f"{link}pdf-full").content))
     assert "All metrics" in text
     assert re.findall(r"judged\.\d|time_to_|violated|healed", text) == []
+
+
+@pytest.mark.slow
+def test_a_pdf_writes_nothing_into_the_log(caplog):
+    run = stored(FAILED)
+    caplog.clear()
+    with caplog.at_level("INFO"):
+        exports.as_pdf(run)
+    assert caplog.messages == []
