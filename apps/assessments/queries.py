@@ -1,5 +1,6 @@
 """What pages and the API read of assessments and findings, as the present reader may see it."""
 
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 from typing import NamedTuple
@@ -138,13 +139,17 @@ def open_findings() -> QuerySet[Finding]:
     return rows
 
 
-def arrows() -> dict[tuple[int, int], str]:
-    """By the keys of a caller and its dependency: `hard` or `optional`, as it was last measured."""
+def arrows(entries: Collection[int]) -> dict[tuple[int, int], str]:
+    """By the keys of a caller and its dependency: `hard` or `optional`, as assessments of these services last measured it."""
     whole = Assessment.objects.filter(
-        target=OuterRef("target"), state=Assessment.State.DONE, report__complete=True
+        target=OuterRef("pk"), state=Assessment.State.DONE, report__complete=True
     )
     newest = Subquery(whole.filter(options__only=[], is_list=False).values("pk")[:1])
-    rows = Assessment.objects.filter(pk__gte=Coalesce(newest, 0), steps_done__gt=0).order_by("pk")
+    first_keys = dict(Target.objects.filter(pk__in=entries).values_list("pk", Coalesce(newest, 0)))
+    begun = Assessment.objects.filter(target__in=first_keys, steps_done__gt=0).values_list("pk", "target")
+    rows = Assessment.objects.filter(pk__in=[pk for pk, entry in begun if pk >= first_keys[entry]]).order_by(
+        "pk"
+    )
     measured = {}
     for involved, of_report in rows.values_list("involved", "report__arrows"):
         keys = {service["name"]: service["key"] for service in involved}

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from functools import reduce
 from operator import or_
 
-from django.db.models import Q
 from django.urls import reverse
 
 from apps import paging
@@ -14,7 +13,7 @@ from apps.dashboard import manual_search
 from apps.experiments.models import Experiment
 from apps.journeys.models import Journey
 from apps.runs.models import LISTED, Run
-from apps.runs.pages.filters import in_headline
+from apps.runs.pages.filters import in_headline, in_names
 from apps.targets.applications import visible_applications
 from apps.targets.models import Target
 from engine.formats.text import count
@@ -147,8 +146,7 @@ def _runs(q: str) -> Iterator[Hit]:
     else:
         rows = rows.filter(LISTED)
         for word in q.split():
-            named = Q(version__experiment__name__icontains=word) | Q(target__name__icontains=word)
-            rows = rows.filter(named | in_headline(word))
+            rows = rows.filter(in_names(word) | in_headline(word))
     for run in rows[:MAX_HITS]:
         yield Hit(
             "Run", f"{run.version.experiment.name} · Run {run.pk}", run.get_absolute_url(), run.headline

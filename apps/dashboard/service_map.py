@@ -18,7 +18,7 @@ from apps.assessments.services import arrows
 from apps.runs.access import fault_places
 from apps.runs.injections import in_sight
 from apps.runs.models import Event, Injection, Run
-from apps.targets.applications import ServiceMap
+from apps.targets.applications import ServiceMap, in_applications_of
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Node, Target
 from engine.assessment.result import HARD, OPTIONAL
@@ -45,7 +45,7 @@ def context(asked: QueryDict) -> dict[str, object]:
     targets = list(listing.rows)
     keys = [target.pk for target in targets]
     hurt, cuts, answered = _hurt(keys), _cuts(keys), _answered(keys)
-    edited, measured = editable(Target, keys), arrows()
+    edited, measured = editable(Target, keys), arrows(in_applications_of(keys, needed_by()))
     levels = _levels({t.pk: [needed.pk for needed in t.depends_on.all()] for t in targets})
     services = [
         {

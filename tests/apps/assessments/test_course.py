@@ -74,7 +74,7 @@ def test_it_runs_its_plan_and_floods_nothing(shop: Target, admin_client: Client)
     (trial,) = scores[shop.pk].newest.values()  # the built results have one kind of fault
     assert (trial.held, trial.run, trial.recovered_in) == (False, finding.run_id, 9.4)
     cache, db = (Target.objects.get(name=name).pk for name in ("cache", "db"))
-    assert services.arrows() == {(shop.pk, cache): "hard", (shop.pk, db): "hard"}
+    assert services.arrows([shop.pk]) == {(shop.pk, cache): "hard", (shop.pk, db): "hard"}
 
 
 def test_the_board_ticks_on_between_two_runs(shop: Target) -> None:
