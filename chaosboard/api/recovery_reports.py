@@ -13,8 +13,8 @@ from apps.applications.recovery.periods import read_period
 from apps.applications.recovery.report import Report
 from apps.reports.services import take_back
 from apps.targets.models import Target
-from chaosboard.api.answers import Listed, Page, body, request_schema
-from chaosboard.api.lists import page_or_all
+from chaosboard.api.answers import body, request_schema
+from chaosboard.api.lists import Listed, Page, page_or_all
 from chaosboard.api.reports import DAYS, Link
 from engine.formats.json_object import Json
 
@@ -73,6 +73,10 @@ class SignedSummary(Schema):
     comment: str
 
 
+class SignedFilter(Page):
+    application: int | None = Field(None, description="its id")
+
+
 class SignedReports(Listed):
     reports: list[SignedSummary]
 
@@ -83,7 +87,7 @@ class RecoveryLink(Link):
     signed: int | None = Field(alias="signed_id", description="the id of the signed report that it shows")
 
 
-class RecoveryLinks(Schema):
+class RecoveryLinks(Listed):
     shares: list[RecoveryLink]
 
 
@@ -128,9 +132,9 @@ def sign_report(request: HttpRequest, pk: int, asked: Query[AskedPeriod]) -> Any
 
 
 @router.get("/signed", response=SignedReports, summary="List signed recovery reports")
-def list_signed(request: HttpRequest, asked: Query[Page], application: int | None = None) -> Any:
+def list_signed(request: HttpRequest, asked: Query[SignedFilter]) -> Any:
     rows = SignedReport.objects.defer("document", "runs")
-    rows = rows if application is None else rows.filter(entry=application)
+    rows = rows if asked.application is None else rows.filter(entry=asked.application)
     return page_or_all(request, SignedReports, rows, asked, "application", "signed_by", "comment")
 
 
@@ -149,8 +153,9 @@ def export_signed(request: HttpRequest, pk: int, form: str) -> Any:
 @router.get(
     "/{int:pk}/recovery/shares", response=RecoveryLinks, summary="List shared links of recovery reports"
 )
-def list_links(request: HttpRequest, pk: int) -> Any:
-    return {"shares": RecoveryShare.objects.filter(entry=get_object_or_404(Target, pk=pk))}
+def list_links(request: HttpRequest, pk: int, asked: Query[Page]) -> Any:
+    rows = RecoveryShare.objects.filter(entry=get_object_or_404(Target, pk=pk))
+    return page_or_all(request, RecoveryLinks, rows, asked, "made_by")
 
 
 @router.post(

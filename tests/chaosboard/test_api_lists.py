@@ -12,6 +12,7 @@ from django.utils import timezone
 from apps.accounts import teams
 from apps.accounts.models import Team, Token
 from apps.accounts.roles import Role
+from apps.applications.models import RecoveryShare, SignedReport
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.shared_links import create_link
 from apps.audit.models import Entry
@@ -143,6 +144,9 @@ def fill_every_list(user: Any) -> dict[str, int]:
         reports.note(run, name, "note", "ada")
         create_link(assessment, 1, "ada")
         sharing.share(user, 7, 1)
+        period = {"entry": target, "first_day": now.date(), "last_day": now.date()}
+        SignedReport.objects.create(**period, runs=[])
+        RecoveryShare.objects.create(**period, ends_at=now)
     return {"services": target.pk, "applications": target.pk, "runs": run.pk, "assessments": assessment.pk}
 
 
@@ -157,7 +161,7 @@ def follow(client: Client, address: str | None, key: str) -> list[Any]:
 @pytest.mark.slow
 def test_every_list_is_paged_searched_and_strict(admin_client, admin_user, monkeypatch) -> None:
     keys, found = fill_every_list(admin_user), find_lists()
-    assert len(found) >= 20
+    assert len(found) >= 22
     monkeypatch.setattr(lists, "BATCH", 2)
     for pattern, key in found.items():
         path = pattern.format(pk=keys.get(pattern.split("/")[3]))
