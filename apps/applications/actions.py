@@ -9,6 +9,7 @@ from apps.accounts.visibility import all_that_is_seen
 from apps.applications import lookup, views
 from apps.applications.content import offer_value
 from apps.applications.forms import SettingsForm
+from apps.applications.placement import PlacementForm
 from apps.assessments.lists import editing, proposals, running
 from apps.assessments.lists.models import SETTINGS, ListedTest
 from apps.assessments.models import Assessment
@@ -74,6 +75,18 @@ def run(request: HttpRequest, pk: int) -> HttpResponse:
         messages.error(request, str(error))
         return redirect(application)
     return redirect(assessment if assessment.state == Assessment.State.ASKED else application)
+
+
+@require_POST
+def place(request: HttpRequest, pk: int) -> HttpResponse:
+    """Saves the zones and hosts of the map's form."""
+    application = lookup.of_entry(pk)
+    form = PlacementForm(application, request.POST)
+    if (changed := form.save()) is None:
+        with all_that_is_seen():
+            return views.render_map(request, application, form, is_refused=True)
+    messages.success(request, f"{count(changed, 'node')} changed.")
+    return redirect("applications:map", pk)
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

@@ -8,6 +8,7 @@ urlpatterns = [
     path("", views.index, name="list"),
     path("<int:pk>/", views.detail, name="detail"),
     path("<int:pk>/map/", views.service_map, name="map"),
+    path("<int:pk>/place/", actions.place, name="place"),
     path("<int:pk>/findings/", views.findings, name="findings"),
     path("<int:pk>/history/", views.history, name="history"),
     path("<int:pk>/yaml/", views.download, name="download"),

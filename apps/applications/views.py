@@ -12,6 +12,7 @@ from apps.applications import lookup
 from apps.applications.content import Content
 from apps.applications.files import exporting
 from apps.applications.lookup import Application
+from apps.applications.placement import PlacementForm
 from apps.assessments import finding_list, queries
 from apps.assessments.lists import joining, states
 from apps.assessments.models import Assessment, Finding
@@ -77,7 +78,15 @@ def download(request: HttpRequest, pk: int) -> HttpResponse:
 
 @require_safe
 def service_map(request: HttpRequest, pk: int) -> HttpResponse:
-    return render_tab(request, lookup.of_entry(pk), "map", asked=f"application={pk}")
+    application = lookup.of_entry(pk)
+    return render_map(request, application, PlacementForm(application))
+
+
+def render_map(
+    request: HttpRequest, application: Application, form: PlacementForm, *, is_refused: bool = False
+) -> HttpResponse:
+    more = {"asked": f"application={application.pk}", "placement": form, "is_refused": is_refused}
+    return render_tab(request, application, "map", status=400 if is_refused else 200, **more)
 
 
 @require_safe

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 from typing import NamedTuple
@@ -15,13 +16,14 @@ from apps.rights import By
 from apps.runs.visibility.involved import Involved, of_services
 from apps.targets import access, guard_rails, hidden
 from apps.targets.applications import objectives
+from apps.targets.documents import placement
 from apps.targets.models import Target
 from apps.targets.seen import seen_calls
 from apps.targets.services import all_named, complete, needed_by
 from engine.assessment import NotTested, Options, Plan, Step
 from engine.assessment.cluster import failover_command
 from engine.assessment.plans import data_loss, planning
-from engine.errors import BadInput, Fix, Problem, Refused
+from engine.errors import BadInput, EngineError, Fix, Problem, Refused
 from engine.experiment import Experiment
 from engine.formats.json_object import Json
 from engine.formats.text import join
@@ -148,6 +150,10 @@ class _Scope:
     ) -> Plan:
         """Has the engine plan these services, and lists their dependencies of other teams under *Not tested*."""
         rows = self._rows.values()
+        is_live = rehearse and _are_reachable(rows)
+        for row in rows if is_live else ():
+            with suppress(EngineError):  # the plan says why a service can't be reached
+                placement.store_reported_zones(row)
         marked = data_loss.mark_stateless(list(map(self._service_within_scope, rows)), options.stateless)
         services = {service.name: service for service in with_journeys(marked)}
         for row in self._off_map:  # journeys send requests to it, but it gets no fault
@@ -168,7 +174,7 @@ class _Scope:
             list(services.values()),
             options=replace(options, max_durations=max_durations, objectives=limits),
             allow=allow,
-            rehearse=rehearse and _are_reachable(rows),
+            rehearse=is_live,
             calls=[call.to_engine() for call in calls if self._is_call_to_plan(call)],
             offers_restarts=offers_restarts,
         )

@@ -2,12 +2,14 @@
 
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from django.db import transaction
 
 from apps import sites
 from apps.targets.dependencies import all_named
+from apps.targets.documents import placement
 from apps.targets.documents.storing import store_found
 from apps.targets.models import Target
 from engine import drivers
@@ -52,8 +54,9 @@ def remember(target: Target) -> None:
     if (pinned := backends.pinned(stored)) == stored:
         return
     with suppress(EngineError):
-        found = drivers.find(pinned)
-        moved = [node for node in found.nodes if node not in stored.nodes]
+        found = placement.find_nodes(pinned)
+        known = [replace(node, zone="") for node in stored.nodes]
+        moved = [node for node in found.nodes if replace(node, zone="") not in known]
         if any((own := drivers.control(node)) and own.victim(node) for node in moved):
             with transaction.atomic():
                 target.selector = found.selector

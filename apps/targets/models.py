@@ -305,6 +305,25 @@ class Node(models.Model):
     control_params = models.JSONField(default=dict, blank=True)
     tags = models.JSONField(default=list, blank=True)
     aliases = models.JSONField(default=list, db_default=models.Value([], models.JSONField()), blank=True)
+    zone = models.CharField(max_length=253, blank=True, default="", db_default="")
+    host = models.CharField(
+        max_length=253,
+        blank=True,
+        default="",
+        db_default="",
+        help_text="empty: the one that its driver names",
+    )
+    read_zone = models.CharField(
+        max_length=253,
+        blank=True,
+        default="",
+        db_default="",
+        editable=False,
+        help_text="from a label or a setting",
+    )
+    placed_at = models.DateTimeField(
+        null=True, editable=False, help_text="when its zone or host last changed"
+    )
     position = models.PositiveIntegerField(default=0)
     addressed_at = models.DateTimeField(
         null=True, editable=False, help_text="when it got its address; null: when its service was added"
@@ -337,7 +356,14 @@ class Node(models.Model):
             control_params=dict(self.control_params),
             tags=tuple(self.tags),
             aliases=tuple(self.aliases),
+            zone=self.zone,
+            machine=self.host,
         )
+
+    @property
+    def is_zone_corrected(self) -> bool:
+        """Whether a user has set its zone, which then stays when chaosboard reads another one."""
+        return self.zone != self.read_zone
 
     @property
     def absent(self) -> bool:

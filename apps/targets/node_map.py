@@ -13,7 +13,7 @@ def picture(target: Target, cuts: Cuts = frozenset()) -> Json:
             "up": n.up,
             "failing": n.failing,
             "leads": bool(n.up and n.leads),
-            "note": ", ".join(n.tags),
+            "note": ", ".join(dict.fromkeys(filter(None, (n.zone, *n.tags)))),
         }
         for n in target.nodes.all()
     ]

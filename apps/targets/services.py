@@ -23,6 +23,7 @@ from apps.targets.dependencies import needed_by as needed_by
 from apps.targets.dependencies import needed_first
 from apps.targets.dependencies import remembered as remembered
 from apps.targets.dependencies import watched_by as watched_by
+from apps.targets.documents import placement
 from apps.targets.documents.reading import KEYS as KEYS
 from apps.targets.documents.reading import MAX_THRESHOLD as MAX_THRESHOLD
 from apps.targets.documents.reading import name_taken, node_count, read
@@ -36,6 +37,7 @@ from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.formats.json_object import Json
 from engine.formats.text import count, join
 from engine.inspection import Check
+from engine.inspection.placement import add_reported_zones
 from engine.parameters import Privilege, dump, privileges
 from engine.runtime import extras
 from engine.target import Node as EngineNode
@@ -99,10 +101,8 @@ def save_target(
     `former_names` are those of renamed nodes, by their new names.
     With `postponed`, no node is checked, started or released. That work is added to the list.
     """
-    if instance is not None and _has_active_run(instance):
-        raise Refused(
-            f"{instance.name} has an active run, so it can't be changed now.", "Wait until the run ends."
-        )
+    if instance is not None:
+        refuse_during_run(instance)
     versions.refuse_stale(instance, version)  # before the nodes are checked, and again when it is stored
     described, own = read(data, instance)
     described = backends.for_saving(described, instance, from_form=from_form)
@@ -167,12 +167,15 @@ def change_target(target: Target, document: Mapping[str, object], by: By, *, for
     )
 
 
-def _has_active_run(target: Target) -> bool:
+def refuse_during_run(target: Target) -> None:
     own, others = (
         target.runs.filter(state="running"),
         target.faulted_by.filter(version__runs__state="running"),
     )
-    return own.exists() or others.exists()
+    if own.exists() or others.exists():
+        raise Refused(
+            f"{target.name} has an active run, so it can't be changed now.", "Wait until the run ends."
+        )
 
 
 def _find(described: EngineTarget, instance: Target | None, by: By) -> EngineTarget:
@@ -299,10 +302,7 @@ def remove_target(target: Target, by: By = "", postponed: list[NodeChange] | Non
 
 def refuse_deletion(target: Target) -> None:
     """Raises Refused with all that a user must do before the service can be deleted."""
-    if _has_active_run(target):
-        raise Refused(
-            f"{target.name} has an active run, so it can't be changed now.", "Wait until the run ends."
-        )
+    refuse_during_run(target)
     usage, runs = uses.of(target), target.runs.listed().count()
     # An experiment that the user can't change does not keep the service. It becomes invalid instead.
     keeping = (use for use in usage.listed if use.keeps_service)
@@ -321,7 +321,7 @@ def refuse_deletion(target: Target) -> None:
 def check_target(target: Target) -> Json:
     """Checks every node now, stores the results and returns them (`Inspection.to_dict()`), with what is `not_tested`."""
     extras.install((described := target.to_engine()).plug_ins)
-    found = drivers.find(described)
+    found = add_reported_zones(placement.find_nodes(described))
     store_found(target, found.nodes)
     seen = inspection.check(found).to_dict()
     results.store([(target.pk, timezone.now(), cast("Check", seen))])
@@ -339,4 +339,4 @@ def follow_selectors() -> None:
     """Stores where the nodes of monitored services are now; those whose selector can't be asked stay as they are."""
     for target in complete().exclude(selector={}).exclude(paused=True):
         with suppress(EngineError):
-            store_found(target, drivers.find(target.to_engine()).nodes)
+            store_found(target, placement.find_nodes(target.to_engine()).nodes)

@@ -35,6 +35,8 @@ NODE = {
             "description": "real address behind the link proxy: host:port or udp://host:port",
         },
         "tags": {"type": "array", "items": TEXT, "description": "tags to select the node in faults"},
+        "zone": {**TEXT, "description": "default: from its labels, or Kafka's broker.rack"},
+        "host": {**TEXT, "description": "default: its SSH host or its agent"},
         "driver": {
             "type": "object",
             "description": 'one driver with its parameters: {"process": {"pid": 4711}}',
@@ -133,6 +135,8 @@ class NodeInfo(Schema):
     upstream: str = ""
     driver: dict[str, Json] = {}
     tags: list[str] = []
+    zone: str = ""
+    host: str = ""
     aliases: list[str] = []
     up: bool | None
     failing: bool

@@ -141,10 +141,10 @@ def find(target: Target) -> Target:
 
 
 def _with_known_places(found: tuple[Node, ...], known: tuple[Node, ...]) -> tuple[Node, ...]:
-    """A node keeps the zone and the host that its selector can't read, unless it has moved to another host."""
+    """A node keeps its zone and its host, which a user may have set, unless it has moved to another host."""
     before = {node.name: node for node in known}
     return tuple(
-        replace(node, zone=node.zone or old.zone, machine=old.machine)
+        replace(node, zone=old.zone or node.zone, machine=old.machine)
         if (old := before.get(node.name)) and node.machine in ("", old.machine)
         else node
         for node in found

@@ -202,6 +202,11 @@ class Kind:
     # Its own election with stock settings. See `engine.managers.stock_failover` and `Session.failover`.
     failover: ClassVar[Failover] = NO_FAILOVER
 
+    # Placement: see `engine.inspection.placement`
+    zone_setting: ClassVar[str] = ""  # the one of `settings` with which a node names its zone
+    needs_majority: ClassVar[bool] = False  # a cluster takes no writes without most of its voting nodes
+    quorum_reader: ClassVar[str] = ""  # if only some nodes vote: names the function that finds them
+
     # Experiments and reports
     client_like: ClassVar[str] = ""  # another kind, whose clients log the same errors as its own
     templates: ClassVar[tuple[str, ...]] = ()  # those that fit, among the templates that need a listed kind

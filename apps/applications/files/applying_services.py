@@ -223,7 +223,9 @@ def _would_change(data: Json, row: Target) -> bool:
     fields = {key: value for key, value in own.items() if key in file.BOARD_KEYS and value is not None}
     if any(getattr(row, key) != value for key, value in (fields | own["objectives"]).items()):
         return True
-    return stored.engine_part(described) != stored.engine_part(row.to_engine())
+    read_zones = {node.name: node.read_zone for node in row.nodes.all()}
+    nodes = tuple(replace(node, zone=node.zone or read_zones.get(node.name, "")) for node in described.nodes)
+    return stored.engine_part(replace(described, nodes=nodes)) != stored.engine_part(row.to_engine())
 
 
 def _with_arrows_to_keep(data: Json, row: Target) -> Json:

@@ -62,6 +62,11 @@ def scope(environment: Environment, keys: Iterable[int]) -> str:
         or {node.pk: asdict(node.to_engine()) | {"name": ""} for node in service.nodes.all()}
         for service in services
     }
+    for service in services:  # a corrected zone changes which of the selector's nodes a fault hits
+        if service.selector and (
+            zones := {n.name: n.zone for n in service.nodes.all() if n.is_zone_corrected}
+        ):
+            nodes[service.pk] = {**service.selector, "zones": zones}
     digest = hashlib.sha256(json.dumps(nodes, sort_keys=True).encode()).hexdigest()
     return f"{environment.pk} {environment.confirmation} {digest}"
 

@@ -1,6 +1,7 @@
 """Writes a service and its nodes to the database."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from django.core.exceptions import ValidationError
 from django.db import transaction
@@ -8,7 +9,7 @@ from django.utils import timezone
 
 from apps import sites
 from apps.accounts.visibility import forget
-from apps.targets.documents import node_identity
+from apps.targets.documents import node_identity, placement
 from apps.targets.documents.reading import OwnFields
 from apps.targets.models import Environment, Node, Target, qualified_names
 from apps.targets.names import refuse_namesakes
@@ -90,10 +91,13 @@ def _store_dependencies(target: Target, described: EngineTarget, own: OwnFields)
 
 def _store_node(target: Target, row: Node | None, node: EngineNode, position: int) -> list[Problem]:
     row = row or Node(target=target, name=node.name)
-    if row.pk and row.to_engine() != node:
+    if row.pk and replace(row.to_engine(), zone=node.zone, machine=node.machine) != node:
         for field, value in UNSEEN.items():
             setattr(row, field, value)
     _fill(row, node, position)
+    if target.selector and not row.is_zone_corrected:
+        row.read_zone = node.zone
+    placement.set_place(row, node.zone, node.machine)
     try:
         row.clean_fields(exclude=["target"])
     except ValidationError as error:
@@ -114,19 +118,24 @@ def _fill(row: Node, node: EngineNode, position: int) -> None:
 
 
 def store_found(target: Target, nodes: Sequence[EngineNode]) -> None:
-    """Stores the nodes that the selector found now. Those that were known keep their history."""
+    """Stores the nodes from `placement.find_nodes`. Those that were known keep their history."""
     known = {row.name: row for row in target.nodes.all()}
-    if [row.to_engine() for row in known.values()] == list(nodes):
+    if len(known) == len(nodes) and all(map(_is_current, known.values(), nodes)):
         return
     with transaction.atomic():
         for i, node in enumerate(nodes):
             row = known.pop(node.name, None) or Node(target=target, name=node.name)
             _fill(row, node, i)
+            placement.follow_reading(row, node.zone, node.machine)
             row.save()
         for gone in known.values():
             gone.delete()
         target.save(update_fields=["updated_at"])  # by which the monitoring process knows
     _forget_prefetched(target)
+
+
+def _is_current(row: Node, found: EngineNode) -> bool:
+    return found.zone in ("", row.read_zone) and replace(row.to_engine(), zone=found.zone) == found
 
 
 def _forget_prefetched(target: Target) -> None:

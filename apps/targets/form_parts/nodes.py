@@ -14,6 +14,7 @@ from engine.target import Node as EngineNode
 
 EMPTY_ROWS = 3  # with JavaScript, the page shows one and adds others on request
 NO_DRIVER = "None (monitor only)"
+TEXTS = ("name", "address", "upstream", "zone", "host")  # fields that a node's document has as they are
 
 
 class UrlInput(forms.TextInput):
@@ -46,9 +47,13 @@ class NodeForm(forms.Form):
     tags = forms.CharField(
         required=False,
         label="Tags",
-        help_text="Faults can select nodes by these tags, for example zone-a.",
-        widget=forms.TextInput(attrs={"placeholder": "zone-a", "autocomplete": "off"}),
+        help_text="Faults can select nodes by these tags, for example canary.",
+        widget=forms.TextInput(attrs={"placeholder": "canary", "autocomplete": "off"}),
     )
+    zone = forms.CharField(
+        required=False, label="Zone", help_text="Default: from its labels or settings, if it has one there."
+    )
+    host = forms.CharField(required=False, label="Host", help_text="Default: its SSH host or its agent.")
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -92,11 +97,11 @@ class NodeForm(forms.Form):
     @property
     def filled(self) -> bool:
         """Whether the row was filled in. The fields of drivers do not count: they have defaults."""
-        return any(self.cleaned_data.get(name) for name in ("name", "address", "upstream", "control", "tags"))
+        return any(self.cleaned_data.get(name) for name in (*TEXTS, "control", "tags"))
 
     def to_node(self) -> NodeDocument:
         data = self.cleaned_data
-        node = {key: data[key] for key in ("name", "address", "upstream") if data.get(key)}
+        node = {key: data[key] for key in TEXTS if data.get(key)}
         if tags := data.get("tags", "").replace(",", " ").split():
             node["tags"] = tags
         if aliases := self.initial.get("aliases"):  # the form does not show them
@@ -133,6 +138,7 @@ def initial_row(node: Node | EngineNode) -> Json:
         "control": node.control,
     }
     row |= {"tags": " ".join(node.tags), "aliases": list(node.aliases)}
+    row |= {"zone": node.zone, "host": node.host if isinstance(node, Node) else node.machine}
     if node.control in DRIVERS:
         row |= texts(DRIVERS.get(node.control), node.control, node.control_params)
     if row.get("process-port") == str(local_port(node.upstream or node.address)):

@@ -27,6 +27,7 @@ from engine.experiment.objectives import Objectives, strictest
 from engine.formats.json_object import Json
 from engine.formats.text import join
 from engine.inspection.checks import unreachable
+from engine.inspection.placement import add_reported_zones
 from engine.judge.result import Result
 from engine.parameters import build
 from engine.probes import REGISTRY as PROBES
@@ -159,7 +160,7 @@ class Described:
         raise Refused(f"The file no longer describes {name}.", "Assess again without --resume.")
 
     def found(self) -> "Described":
-        """With the nodes that selectors find. The plan lists a service without any as not tested."""
+        """With the nodes that selectors find, and their zones. The plan lists a service without any as not tested."""
         return replace(self, services=tuple(map(_with_nodes, self.services)))
 
 
@@ -171,7 +172,7 @@ def _chooses_tests(options: Options) -> bool:
 
 def _with_nodes(service: Target) -> Target:
     try:
-        return drivers.find(service)
+        return add_reported_zones(drivers.find(service))
     except EngineError as error:
         _warn(f"note: Can't find the nodes of {service.name}. {error}")
     return service

@@ -37,6 +37,7 @@ class Etcd(Kind):
     bootstrap = r"(?i)(-*|etcd_)force.new.cluster(=(true|t|1))?"
     _only_file = "--?config-file|ETCD_CONFIG_FILE"
     failover = election()
+    needs_majority = True
 
     client_like = "grpc"
     templates = ("database-crashes",)

@@ -10,8 +10,10 @@ from engine.assessment.advice.diagnosis import Weakness
 from engine.faults import FaultTrait
 from engine.formats import text
 from engine.formats.json_object import Json
+from engine.inspection.placement import Quorum
 from engine.judge.result import Fault, Result
 from engine.stores.kafka import names as kafka_names
+from engine.stores.kafka.controllers import quorum_from
 
 KIND = "kafka"
 TAKES_DOWN = FaultTrait.ABSENT  # unlike a rolling restart, such a fault has all its nodes down at once
@@ -74,17 +76,17 @@ class Outage:
     # The quorum of the controllers
 
     @property
-    def controllers(self) -> list[str]:
+    def _quorum(self) -> Quorum:
+        return quorum_from(self._setting(kafka_names.ROLES), self._setting(kafka_names.VOTERS))
+
+    @property
+    def controllers(self) -> tuple[str, ...]:
         """The nodes that are controllers too."""
-        return sorted(
-            node for node, roles in self._setting(kafka_names.ROLES).items() if "controller" in roles
-        )
+        return self._quorum.voters
 
     @property
     def _voters(self) -> int:
-        """A dynamic quorum has no list of voters in its settings."""
-        listed = (len(ids.split(",")) for ids in self._setting(kafka_names.VOTERS).values() if ids)
-        return max([len(self.controllers), *listed])
+        return self._quorum.size
 
     @property
     def has_quorum(self) -> bool:

@@ -87,6 +87,8 @@ class Kafka(Kind):
     _image_settings = ("(?:kafka_(?:cfg_)?)?log.dirs",)
     _image_directories = ("/var/lib/kafka/data", "/bitnami/kafka/data")
     failover = session_timeout()
+    zone_setting = RACK
+    quorum_reader = "engine.stores.kafka.controllers:read_quorum"
 
     templates = ("database-crashes",)
     workload = "queue"

@@ -102,6 +102,7 @@ class Mongodb(Kind):
     _image_settings = ("dbpath",)
     _image_directories = ("/data/db", "/bitnami/mongodb/data")
     failover = election()
+    needs_majority = True
 
     templates = ("database-crashes", "slow-database")
     settings = (

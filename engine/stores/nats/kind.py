@@ -41,6 +41,7 @@ class Nats(Kind):
     )
     has_heartbeats = True
     failover = Failover(20.0, "")  # two elections, each after up to 9 s
+    needs_majority = True
 
     settings = ("sync_interval",)
     safeguards = (

@@ -47,6 +47,7 @@ class Opensearch(Kind):
     data_lock = "node.lock"
     launched = ("org.elasticsearch.server/org.elasticsearch.bootstrap.Elasticsearch",)  # from version 8 on
     failover = Failover(35.0, "cluster.fault_detection.leader_check.timeout")  # 3 unanswered checks
+    needs_majority = True
 
     templates = ("database-crashes", "slow-database")
     durable = True

@@ -60,6 +60,7 @@ class Rabbitmq(Kind):
     is_broker = True
     has_heartbeats = True
     failover = Failover(75.0, "net_ticktime")  # if the connections of the leader stay open
+    needs_majority = True
 
     templates = ("database-crashes",)
     workload = "queue"

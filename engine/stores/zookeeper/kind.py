@@ -29,6 +29,7 @@ class Zookeeper(Kind):
     _image_settings = ("(?:zoo_)?data_?dir", "(?:zoo_)?data_?log_?dir")
     _image_directories = ("/data", "/datalog", "/bitnami/zookeeper/data")
     failover = sync_timeout()
+    needs_majority = True
 
     settings = ("tickTime", "syncLimit", "initLimit")
     safeguards = (

@@ -41,6 +41,7 @@ NO_PAGES = {
     "applications:propose", "applications:choose", "applications:run", "applications:remove",
     "applications:download", "applications:export_recovery", "applications:export_signed", "shared_recovery_file",
     "applications:sign", "applications:share_recovery", "applications:share_signed", "applications:revoke",
+    "applications:place",
     # parts of pages
     "searches:progress", "monitors:latency", "changes", "targets:check", "experiments:draw", "experiments:preview",
     "schedules:preview", "runs:violation", "runs:logs", "experiments:ways", "assessments:progress",

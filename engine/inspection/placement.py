@@ -1,0 +1,44 @@
+"""Asks the nodes of a service in which zones they are, and which of them form its quorum."""
+
+import pkgutil
+from dataclasses import replace
+from typing import NamedTuple
+
+from engine import kinds
+from engine.inspection import follower_kinds
+from engine.inspection.configuration import node_settings
+from engine.target import Target, is_place_name
+
+TIMEOUT = 3.0  # seconds for all nodes
+
+
+class Quorum(NamedTuple):
+    """A majority of `size` voters must run. Some of them may be outside the service."""
+
+    voters: tuple[str, ...] = ()  # names of nodes
+    size: int = 0
+
+
+def add_reported_zones(service: Target) -> Target:
+    """Returns the service in which each node without a zone has the one of its own settings, if it answers."""
+    setting = kinds.of(service.checked_as).zone_setting
+    if not setting or all(node.zone for node in service.nodes):
+        return service
+    reported = node_settings.read({service.name: service}, TIMEOUT)[service.name, setting]
+    zones = {node: zone for node, zone in reported.items() if is_place_name(zone)}
+    nodes = (replace(node, zone=node.zone or zones.get(node.name, "")) for node in service.nodes)
+    return replace(service, nodes=tuple(nodes))
+
+
+def read_quorum(service: Target, *, live: bool) -> Quorum:
+    """Returns an empty quorum if the service needs none, or if only its nodes could tell and `live` is false."""
+    facts = kinds.of(service.checked_as)
+    if facts.quorum_reader:
+        quorum: Quorum = pkgutil.resolve_name(facts.quorum_reader)(service) if live else Quorum()
+        return quorum
+    if not (facts.needs_majority or service.connection.sentinel) or len(service.nodes) < 2:
+        return Quorum()
+    followers = follower_kinds.of(service, leader="") if live and facts.needs_majority else {}
+    without_vote = {name for name, follower in followers.items() if not follower.votes}
+    voters = tuple(node.name for node in service.nodes if node.name not in without_vote)
+    return Quorum(voters, len(voters))
