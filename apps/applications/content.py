@@ -24,7 +24,7 @@ from engine.formats.text import count, join, recovery_time
 from engine.records.verdict import Verdict
 
 BARS: dict[str, str] = {Verdict.HELD: "up", Verdict.VIOLATED: "down", Verdict.UNKNOWN: "part"}
-WHOLE = "The whole application"  # the group of the tests that fail calls to all services
+WHOLE = "The whole application"  # the group of the tests that are about all services
 MAX_TIMED = 5  # runs of the list that are searched for its duration
 MAX_NAMED = 3  # services in the reason for new proposals
 
@@ -99,8 +99,8 @@ def offer_value(test: ListedTest) -> str:
 
 
 def group_of(test: ListedTest) -> str:
-    is_of_all_calls = not test.experiment_id and selection.is_of_all_calls(test.question)
-    return WHOLE if is_of_all_calls else shown_name(test.subject)
+    is_of_all = not test.experiment_id and selection.is_of_whole_application(test.question)
+    return WHOLE if is_of_all else shown_name(test.subject)
 
 
 @dataclass(frozen=True)

@@ -69,7 +69,8 @@ TABLE: Table = {
     ),
     plan_parts.Service: Fields(
         "name kind nodes depends_on optional health_page failover failover_setting has_driver "
-        "has_socket port_only has_backend"
+        "has_socket port_only has_backend",
+        signed_in="places voters quorum_size",
     ),
     plan_parts.Journey: Fields("name service rate timeout effects logs_in polls reads_back"),
     plan_parts.FullPlan: Fields("steps not_tested repairs"),

@@ -9,6 +9,7 @@ from apps.runs import gate
 from apps.runs.controls import approvals
 from apps.runs.models import Approval, is_by_hand
 from apps.targets.models import Target
+from engine.assessment import Step
 from engine.errors import Refused
 
 
@@ -105,7 +106,5 @@ def _keys_with_faults(assessment: Assessment) -> list[int]:
             *assessment.plan["repairs"],
             *assessment.plan.get("experiments", ()),
         ]
-        names = {
-            part.get("service") for step in steps for part in (step, *step["document"].get("faults", ()))
-        }
+        names = {part.get("service") for step in steps for part in (step, *Step.from_dict(step).faults)}
         return [service["key"] for service in assessment.involved if service["name"] in names]

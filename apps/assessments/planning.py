@@ -29,6 +29,7 @@ from engine.formats.json_object import Json
 from engine.formats.text import join
 from engine.inspection import checks
 from engine.target import Target as EngineTarget
+from engine.target.places import read_place
 
 ASK = "Ask an administrator."
 
@@ -95,7 +96,7 @@ def refuse_new_risks(
 
 def refuse_unmarked(entry: Target, step: Step, stateless: Collection[str]) -> None:
     """Raises NeedsConsent if the step needs a service to be marked as stateless, and it is not marked now."""
-    names = {fault.get("service", step.service) for fault in step.document["faults"]}
+    names = {fault.get("service", step.service) for fault in step.faults}
     with visibility.everything():
         services = [row.to_engine() for row in all_named(names, entry.environment.name)]
     marked = [service.name for service in services if service.name in stateless]
@@ -215,12 +216,21 @@ class _Scope:
         rows = [self._rows[name] for name in dict.fromkeys(names)]
         for row in rows:
             self._refuse_forbidden_service(row, document)
+        self._refuse_foreign_nodes(document)
         if len({row.site for row in rows if row.site and row.local}) > 1:
             raise Refused(
                 f"{join([row.name for row in rows])} are controlled from different chaosboard hosts, so "
                 "they can't be assessed together.",
                 "Use a remote driver.",
             )
+
+    def _refuse_foreign_nodes(self, document: Json) -> None:
+        """Raises Refused if a lost zone or host also has nodes of a dependency that the user may not see."""
+        words = (word for step in planning.read_faults(document["faults"]) for word in step.fault.nodes)
+        for place in filter(None, map(read_place, words)):
+            for other in (needed for row in self.rows for needed in row.depends_on.all()):
+                if other.pk not in self._seen and place.nodes_of(other.to_engine()):
+                    raise Refused(f"Can't lose {place}: {other.name} belongs to another team.", ASK)
 
     def _refuse_forbidden_service(self, row: Target, document: Json) -> None:
         """Raises Refused if roles, environments, guard rails or privileges forbid a step's faults on this service."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from typing import Annotated, NamedTuple
 
 from engine import faults
+from engine.experiment import losses
 from engine.experiment.objectives import Objectives
 from engine.experiment.until import Until
 from engine.faults import DataWarning, FaultTrait
@@ -12,6 +13,7 @@ from engine.formats import units
 from engine.formats.json_object import Json, JsonObject
 from engine.formats.text import capitalize, join
 from engine.judge.result import Result
+from engine.target import places
 from engine.target.capabilities import Evict, Kill, Restart, Wrap, ways_of
 
 DOWN, HANGING, SLOW, ERRORS, LOST_RESPONSE = "down", "hanging", "slow", "errors", "lost-response"
@@ -50,6 +52,22 @@ def ending_verb_of(kind: str) -> str:
 def store_key(service: str, question: str) -> str:
     """The key of the step that asks one question of a store."""
     return f"{service} ({question})"
+
+
+def question_about(place: places.Place) -> str:
+    """Returns the question about the loss of this zone or host, such as `zone-lost:a`."""
+    return f"{place.kind}-lost:{place.name}"
+
+
+def place_lost_in(question: str) -> places.Place | None:
+    """Returns the zone or host whose loss the question is about, or None for any other question."""
+    kind, _, name = question.partition("-lost:")
+    return places.read_place(f"{kind}:{name}") if name else None
+
+
+def registered_name(question: str) -> str:
+    """Returns the name of the question's file, which is `zone-lost` for each zone."""
+    return question.partition(":")[0] if place_lost_in(question) else question
 
 
 def active_limit(fault: Json) -> float:
@@ -187,6 +205,17 @@ class Step(JsonObject):
         return self.asked == (EXPERIMENT,)
 
     @property
+    def lost_place(self) -> places.Place | None:
+        """The zone or host that its one entry of `faults` loses. Each service's part has its own id in `questions`."""
+        return place_lost_in(next(iter(self.questions.values()), ""))
+
+    @property
+    def faults(self) -> list[Json]:
+        """The entries of its document, where a lost zone or host is one fault for each service."""
+        entries: list[Json] = self.document.get("faults", [])
+        return losses.split_entries(entries, self.service) if self.lost_place else entries
+
+    @property
     def is_repeat(self) -> bool:
         """Whether it repeats a loss with other client options."""
         return self.writes_data and self.key.endswith(SAFER_CLIENT)
@@ -217,7 +246,7 @@ class Step(JsonObject):
             return self
         if not self.document["faults"]:
             return replace(self, questions={})
-        asked = zip(self.questions.values(), self.document["faults"], strict=True)
+        asked = zip(self.questions.values(), self.faults, strict=True)
         kept = [(question, fault) for question, fault in asked if question in questions]
         dropped = (fault for fault in self.document["faults"] if all(fault is not own for _, own in kept))
         return replace(
@@ -234,7 +263,7 @@ class Step(JsonObject):
         """The question, the verb and the service of each fault that kills, stops or restarts nodes."""
         return [
             (self.question(f"f{i}"), verb, fault.get("service", self.service))
-            for i, fault in enumerate(self.document.get("faults", ()))
+            for i, fault in enumerate(self.faults)
             for verb in filter(None, map(ending_verb_of, fault))
         ]
 
@@ -328,6 +357,12 @@ class Service(JsonObject):
     has_socket: Annotated[bool, "whether it also listens on a Unix socket"] = False
     port_only: Annotated[bool, "whether its checks only connect"] = False
     has_backend: Annotated[bool, "whether a Docker engine or a Kubernetes cluster runs its nodes"] = False
+    places: Annotated[
+        dict[str, list[str]],
+        "of each node, as `zone:a`; empty unless the application has several zones or hosts",
+    ] = field(default_factory=dict)
+    voters: Annotated[tuple[str, ...], "with `places`: the nodes that count toward its quorum"] = ()
+    quorum_size: Annotated[int, "all voters, of which a majority must run"] = 0
 
 
 @dataclass(frozen=True)

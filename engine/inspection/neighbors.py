@@ -14,8 +14,13 @@ def of(service: Target, other: Target, *, live: bool = True) -> dict[str, tuple[
     """Returns for each node of `service` the nodes of `other` that fail with its host.
 
     If all share a host, as on a workstation or in Docker, one node of `other` stands for that host's share.
-    Without `live`, no name is resolved.
+    Hosts that a user has set come first. Without `live`, no name is resolved.
     """
+    if (
+        all(node.machine for node in (*service.nodes, *other.nodes))
+        and len({n.machine for n in service.nodes}) > 1
+    ):
+        return {n.name: tuple(o.name for o in other.nodes if o.machine == n.machine) for n in service.nodes}
     own = {node.name: _host_of(node, live) for node in service.nodes}
     others = {node.name: _host_of(node, live) for node in other.nodes}
     shared = {name: tuple(each for each in others if others[each] & host) for name, host in own.items()}

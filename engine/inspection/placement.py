@@ -1,6 +1,7 @@
 """Asks the nodes of a service in which zones they are, and which of them form its quorum."""
 
 import pkgutil
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -10,6 +11,7 @@ from engine.inspection.configuration import node_settings
 from engine.target import Target, is_place_name
 
 TIMEOUT = 3.0  # seconds for all nodes
+Settings = Callable[[str], Mapping[str, str]]  # returns each node's value of the setting with this name
 
 
 class Quorum(NamedTuple):
@@ -33,12 +35,19 @@ def add_reported_zones(service: Target) -> Target:
 def read_quorum(service: Target, *, live: bool) -> Quorum:
     """Returns an empty quorum if the service needs none, or if only its nodes could tell and `live` is false."""
     facts = kinds.of(service.checked_as)
+    found = node_settings.read({service.name: service}, TIMEOUT) if live and facts.quorum_reader else {}
+    followers = follower_kinds.of(service, leader="") if live and facts.needs_majority else {}
+    without_vote = [name for name, follower in followers.items() if not follower.votes]
+    return quorum_from(service, lambda name: found.get((service.name, name), {}), without_vote)
+
+
+def quorum_from(service: Target, settings: Settings, without_vote: Collection[str] = ()) -> Quorum:
+    """Returns the quorum by what is known of the nodes. It asks none of them."""
+    facts = kinds.of(service.checked_as)
     if facts.quorum_reader:
-        quorum: Quorum = pkgutil.resolve_name(facts.quorum_reader)(service) if live else Quorum()
+        quorum: Quorum = pkgutil.resolve_name(facts.quorum_reader)(settings)
         return quorum
     if not (facts.needs_majority or service.connection.sentinel) or len(service.nodes) < 2:
         return Quorum()
-    followers = follower_kinds.of(service, leader="") if live and facts.needs_majority else {}
-    without_vote = {name for name, follower in followers.items() if not follower.votes}
     voters = tuple(node.name for node in service.nodes if node.name not in without_vote)
     return Quorum(voters, len(voters))

@@ -205,7 +205,8 @@ class Kind:
     # Placement: see `engine.inspection.placement`
     zone_setting: ClassVar[str] = ""  # the one of `settings` with which a node names its zone
     needs_majority: ClassVar[bool] = False  # a cluster takes no writes without most of its voting nodes
-    quorum_reader: ClassVar[str] = ""  # if only some nodes vote: names the function that finds them
+    quorum_reader: ClassVar[str] = ""  # names the function that finds the voters in its `settings` instead
+    voter: ClassVar[str] = "voting node"  # what its users call one
 
     # Experiments and reports
     client_like: ClassVar[str] = ""  # another kind, whose clients log the same errors as its own

@@ -12,6 +12,7 @@ from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.assessments.lists.proposals import place_of
 from engine.assessment import questions
 from engine.assessment.lists import file, variables
+from engine.assessment.plan_parts import registered_name
 from engine.experiment import objectives
 from engine.formats import document
 from engine.formats.json_object import Json
@@ -89,7 +90,7 @@ def _questions_to_write(tests: Sequence[ListedTest]) -> list[Json]:
         {
             "service": service,
             **({"caller": caller} if caller else {}),
-            "question": sorted(names, key=order.index),
+            "question": sorted(names, key=lambda name: (order.index(registered_name(name)), name)),
         }
         for (service, caller), names in sorted(asked.items())
     ]

@@ -92,7 +92,7 @@ def tests_within(test_list: ListOfTests, services: Collection[Target]) -> tuple[
 
     def is_within(test: ListedTest) -> bool:
         if test.experiment is None:
-            return {test.service_id, test.dependency_id} <= keys and test.question in questions.REGISTRY
+            return {test.service_id, test.dependency_id} <= keys and questions.is_known(test.question)
         version = test.experiment.current
         return version is not None and set(version.followed().references["services"].values()) <= keys
 

@@ -19,8 +19,11 @@ from apps.journeys.models import Journey
 from apps.targets.applications import ServiceMap, objectives
 from apps.targets.dependencies import needed_by
 from apps.targets.models import Node, Target
+from engine.assessment.plan_parts import place_lost_in
 from engine.experiment.objectives import Objectives
 from engine.formats.json_object import Json
+from engine.target import Node as EngineNode
+from engine.target import places
 
 Basis = dict[str, str]
 CHANGES = {
@@ -28,6 +31,7 @@ CHANGES = {
     "objectives": "The objectives have changed since",
     "journeys": "A journey has changed since",
     "nodes": "Its nodes have changed since",
+    "placement": "The zones or hosts of its nodes have changed since",  # only for the loss of a zone or host
 }
 _ONLY_WORDS = ("name", "description", "tags")  # keys of an experiment that change nothing in its runs
 
@@ -84,12 +88,38 @@ class Present:
             if _has_newer(journeys, "reset_at", since)
             else self._of_journeys[test.test_list.entry_id],
             "nodes": "" if _has_newer(nodes, "addressed_at", since) else checksum(addresses),
+            **self._of_placement(test, version, since),
         }
+
+    def _of_placement(
+        self, test: ListedTest, version: ExperimentVersion | None, since: datetime | None
+    ) -> Basis:
+        """A test that loses a zone rests on the zone of each node of the application, and likewise for a host."""
+        if not (kinds := _kinds_of_lost_places(test, version)):
+            return {}
+        nodes = [node for key in self.members[test.test_list.entry_id] for node in self._nodes[key]]
+        if _has_newer(nodes, "placed_at", since):
+            return {"placement": ""}
+        placed = (
+            (
+                node["target"],
+                "" if self._services[node["target"]]["selector"] else node["address"],
+                place.word,
+            )
+            for node in nodes
+            for place in _places_of(node)
+            if place.kind in kinds
+        )
+        return {"placement": checksum(sorted(placed))}
 
     def of_map(self, entry: int) -> str:
         """Returns a checksum of all that decides which tests chaosboard can propose for the application."""
         services = [
-            (self._services[key], sorted(self._arrows.get(key, ())), [n["control"] for n in self._nodes[key]])
+            (
+                self._services[key],
+                sorted(self._arrows.get(key, ())),
+                [(n["control"], _places_of(n)) for n in self._nodes[key]],
+            )
             for key in sorted(self.members[entry])
         ]
         return checksum([services, self._of_journeys[entry]])
@@ -104,7 +134,7 @@ class Present:
         }
 
 
-_OF_NODES = ("target", "address", "control", "addressed_at")
+_OF_NODES = ("target", "address", "control", "control_params", "zone", "host", "addressed_at", "placed_at")
 _OF_JOURNEYS = ("target", "document", "services", "reset_at")
 
 
@@ -120,12 +150,24 @@ def current_versions(tests: Iterable[ListedTest]) -> dict[int | None, Experiment
 
 def first_change(then: Basis, now: Basis) -> str:
     """Returns the first part that differs, in words, or "" if none does."""
-    return next((words for part, words in CHANGES.items() if then.get(part) != now[part]), "")
+    return next((words for part, words in CHANGES.items() if then.get(part) != now.get(part)), "")
 
 
 def _checksum_of_objectives(limits: Objectives) -> str:
     """An RPO counts only if it is set, so that the results of releases without one stay valid."""
     return checksum([limits.rto, limits.max_lost_writes, *([] if limits.rpo is None else [limits.rpo])])
+
+
+def _kinds_of_lost_places(test: ListedTest, version: ExperimentVersion | None) -> set[str]:
+    if version is None:
+        return {place.kind for place in filter(None, [place_lost_in(test.question)])}
+    losses = [fault.get("lose") or {} for fault in version.document.get("faults", ())]
+    return {kind for kind in places.KINDS if any(loss.get(kind) for loss in losses)}
+
+
+def _places_of(node: Json) -> list[places.Place]:
+    driver = {"control": node["control"], "control_params": node["control_params"]}
+    return places.places_of(EngineNode("", "", zone=node["zone"], machine=node["host"], **driver))
 
 
 def _by_service(rows: Iterable[Json]) -> dict[int | None, list[Json]]:

@@ -23,6 +23,11 @@ class ListOfTests(models.Model):
     planned_for = models.CharField(
         max_length=16, blank=True, help_text="the checksum of the map for which its proposals were made"
     )
+    warnings = models.JSONField(
+        default=list,
+        db_default=models.Value([], models.JSONField()),
+        help_text="of that plan, about zones and hosts, as the application's team may read them",
+    )
 
     objects = VisibleManager()
 

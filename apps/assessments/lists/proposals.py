@@ -12,9 +12,9 @@ from apps.assessments.planning import Planned
 from apps.runs.visibility.involved import Involved
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
-from engine.assessment import Plan, Step, wording
+from engine.assessment import Plan, Step, placement, wording
 from engine.assessment.lists import selection
-from engine.assessment.plan_parts import Place
+from engine.assessment.plan_parts import Place, Service, place_lost_in
 
 Key = tuple[int | None, int | None, str]  # of a question's test: its caller, its dependency and the question
 
@@ -67,7 +67,23 @@ def store(test_list: ListOfTests, planned: Planned) -> None:
                 gap = selection.why_not_planned(plan, place_of(row))
                 row.problem = as_team_reads(f"{gap.reason} {gap.remedy}".rstrip(), test_list, involved)
                 row.save(update_fields=["problem"])
-        ListOfTests.objects.filter(pk=test_list.pk).update(planned_for=checksum_of_map(test_list))
+        ListOfTests.objects.filter(pk=test_list.pk).update(
+            planned_for=checksum_of_map(test_list), warnings=_warnings_about_places(test_list, planned)
+        )
+
+
+def _warnings_about_places(test_list: ListOfTests, planned: Planned) -> list[str]:
+    """Also says why a loss can't be tested, since no proposal shows that."""
+    with as_team_of(test_list.entry):
+        shown = veiled.shown(
+            {"services": [each.to_dict() for each in planned.plan.services]}, planned.involved
+        )
+    warnings = placement.warnings_of([Service.from_dict(each) for each in shown["services"]])
+    for gap in planned.plan.not_tested:
+        if place := place_lost_in(gap.question):
+            why = as_team_reads(f"{gap.reason} {gap.remedy}".rstrip(), test_list, planned.involved)
+            warnings.append(f"“{placement.title_of(place)}” can't run. {why}")
+    return warnings
 
 
 def store_tests(

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from engine.assessment import wording
-from engine.assessment.plan_parts import CALLS
+from engine.assessment.plan_parts import CALLS, place_lost_in
 from engine.assessment.reports import formats
 from engine.assessment.result import HARD, OPTIONAL, Answer, Cell, Report
 from engine.judge.result_parts.journey_result import FAILED, SLOWER, UNAFFECTED
@@ -61,6 +61,8 @@ def strength(declared: str, measured: str) -> str:
 
 
 def fault_name(question: str) -> str:
+    if place := place_lost_in(question):
+        return f"{place} lost"
     return "single calls fail" if question == CALLS else question.replace("-", " ")
 
 

@@ -5,7 +5,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from apps.assessments.page import data_loss, testable
-from engine.assessment import wording
+from engine.assessment import placement, wording
 from engine.assessment.commands import estimates
 from engine.assessment.plan_parts import TIPPING_POINT, Plan, Step
 
@@ -70,4 +70,5 @@ def context(plan: Plan, unselected: Collection[str] = ()) -> dict[str, object]:
         "span_explanation": estimates.explanation("\u00a0") if steps and not plan.time_limit else "",
         "killed": list(dict.fromkeys(name for step in steps for _, _, name in step.endings)),
         "warnings": wording.warnings_of(steps),
+        "placement_warnings": placement.warnings_of(plan.services),
     }

@@ -37,5 +37,7 @@ def store_reported_zones(target: Target) -> None:
     for row in Node._base_manager.filter(target=target, name__in=zones):
         if row.read_zone != zones[row.name]:
             follow_reading(row, zones[row.name], row.host)
-            row.save(update_fields=["zone", "read_zone", "placed_at"])
+            # This is no edit by a user, so the audit log and the service's version stay as they are.
+            changes = {name: getattr(row, name) for name in ("zone", "read_zone", "placed_at")}
+            Node._base_manager.filter(pk=row.pk).update(**changes)
     vars(target).get("_prefetched_objects_cache", {}).pop("nodes", None)

@@ -47,6 +47,7 @@ class StorePlan(NamedTuple):
     steps: list[Step]
     refusals: dict[str, EngineError]  # by question, or under "" for a part of the store
     check: Step | None  # tells whether the store takes writes
+    store: Store
 
 
 def plan(
@@ -102,7 +103,7 @@ def plan(
     if (found := store.coordinator) and found.service and any(map(_hits_coordinator, steps)):
         beside = {node: len(members) for node, members in found.beside.items()}
         tested = replace(tested, coordinator=found.service.name, members_beside=beside)
-    return StorePlan(tested, steps, refusals, _check(store) if steps else None)
+    return StorePlan(tested, steps, refusals, _check(store) if steps else None, store)
 
 
 def _hits_coordinator(step: Step) -> bool:
@@ -156,19 +157,10 @@ def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario
     service, limit = store.service.name, options.max_durations.get(store.service.name)
     title = question.title(len(store.service.nodes), has_leader=store.has_leader)
     longest = sum(way.longest for way in scenario if not way.during)
-    document = _document(store, f"{service}: {uncapitalize(title)}", longest) | {
-        "faults": [
-            way.entry(options.max_durations.get(way.service or service) or math.inf) for way in scenario
-        ],
-    }
-    if not options.objectives.limits_loss:
-        document["expect"] = {"lost_writes": 0}
-    for other in {way.service for way in scenario} - {""}:
-        # Its usual probe may need a login, write data, or follow a member to the store's leader.
-        document["steady_state"].append(
-            {"service": other, "probe": {"tcp": {}}, "every": "200ms", "timeout": CHECK_TIMEOUT}
-        )
-        document["watch"].append(other)
+    document = document_for_failure(store, title, longest, {way.service for way in scenario} - {""}, options)
+    document["faults"] = [
+        way.entry(options.max_durations.get(way.service or service) or math.inf) for way in scenario
+    ]
     document |= question.own_test(store)
     if not scenario:
         document |= {"baseline": f"{CALM:g}s", "workload": _freshness(store) or document["workload"]}
@@ -187,6 +179,20 @@ def _step(name: str, question: ClusterQuestion, store: Store, scenario: Scenario
         writes_data=True,
         notes=store.coordinator.notes(scenario) if store.coordinator else (),
     ).with_warning()
+
+
+def document_for_failure(
+    store: Store, title: str, longest: float, others: Iterable[str], options: Options
+) -> Json:
+    """Returns the experiment without its faults, which may also hit the services `others`."""
+    document = _document(store, f"{store.service.name}: {uncapitalize(title)}", longest)
+    for other in others:
+        # Its usual probe may need a login, write data, or follow a member to the store's leader.
+        document["steady_state"].append(
+            {"service": other, "probe": {"tcp": {}}, "every": "200ms", "timeout": CHECK_TIMEOUT}
+        )
+        document["watch"].append(other)
+    return document if options.objectives.limits_loss else document | {"expect": {"lost_writes": 0}}
 
 
 def _check(store: Store) -> Step:

@@ -4,8 +4,9 @@ from collections.abc import Iterator, Sequence
 
 from engine.assessment import questions
 from engine.assessment.cluster.question import ClusterQuestion, every
-from engine.assessment.plan_parts import PART, NotTested, Options, Step
+from engine.assessment.plan_parts import PART, NotTested, Options, Step, registered_name
 from engine.assessment.plans.data_loss import is_store
+from engine.assessment.questions.shared.lost_place import LostPlace
 from engine.target import Target
 
 SHARED = "This test stops a coordinator, which may serve other clusters too. It runs only if you select it."
@@ -41,11 +42,14 @@ def inapplicable(
     """Yields a gap for each question in `only` that has neither a step nor a gap."""
     known = {name for step in steps for name in (step.service, step.dependency, *step.asked)}
     known |= {name for gap in gaps for name in (gap.service, gap.dependency, gap.question)}
-    for name in dict.fromkeys(word for word in only if word in questions.REGISTRY and word not in known):
+    known |= set(map(registered_name, known))
+    for name in dict.fromkeys(word for word in only if questions.is_known(word) and word not in known):
         yield NotTested(entry.name, entry.name, name, *_why_inapplicable(entry, name))
 
 
 def _why_inapplicable(entry: Target, name: str) -> tuple[str, str]:
+    if isinstance(lost := questions.named(name), LostPlace):
+        return f"The question {name} does not apply to {entry.name}. It needs {lost.applies_to}.", AS_PLANNED
     if not (question := every().get(name)):
         return f"The question {name} applies to none of the selected services.", AS_PLANNED
     if not is_store(entry):

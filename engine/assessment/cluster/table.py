@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine import kinds
-from engine.assessment import paths
+from engine.assessment import paths, placement
 from engine.assessment.cluster import connection, measured, question, safer_client
 from engine.assessment.cluster.result import (
     FAILED,
@@ -16,7 +16,7 @@ from engine.assessment.cluster.result import (
     StoreReport,
 )
 from engine.assessment.coverage.table import Table
-from engine.assessment.plan_parts import SAFER_CLIENT, Plan, Step
+from engine.assessment.plan_parts import SAFER_CLIENT, Plan, Step, place_lost_in
 from engine.assessment.progress.course_record import Record, has_begun
 from engine.assessment.progress.question_answers import answers
 from engine.assessment.result import CLEAR, CoverageRow, Finding
@@ -31,8 +31,14 @@ def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding])
     service = paths.service(plan, plan.entry)
     steps = {step.asked[0]: step for step in plan.steps if step.writes_data}
     rows: list[FailureRow] = []
-    for name, asked in question.every().items():
-        title = asked.title(service.nodes, has_leader=plan.store.has_leader)
+    titles = {
+        name: asked.title(service.nodes, has_leader=plan.store.has_leader)
+        for name, asked in question.every().items()
+    }
+    for name in (*steps, *(gap.question for gap in plan.not_tested if not plan.journeys)):
+        if place := place_lost_in(name):
+            titles[name] = placement.title_of(place)
+    for name, title in titles.items():
         own = [row for row in coverage.rows if row.question == name]
         if step := steps.get(name):
             rows += _rows(plan, record, step, FailureRow(name, title, PLANNED), own, findings)

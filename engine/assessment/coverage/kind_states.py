@@ -28,6 +28,8 @@ def _applies(rule: type[Rule], plan: Plan) -> bool:
     """Most kinds need calls or journeys, which the assessment of a store alone does not have."""
     if Trait.TAKES_LOCKS in rule.provoked_by:  # optional
         return any(Trait.TAKES_LOCKS in named(name).traits for step in plan.steps for name in step.asked)
+    if rule.provoked_by == Trait.LOSES_PLACE:
+        return any(service.places for service in plan.services)
     if rule.of_kind and all(service.kind != rule.of_kind for service in plan.services):
         return False
     if plan.is_only_of_store:

@@ -171,7 +171,7 @@ def _outcomes(kind: str, observation: Observation, history: History) -> list[Out
         return [outcome] if outcome and not is_cut_short else []
     if observation.has(Trait.RAISES_LOAD) and not rule.at_raised_load:
         return []
-    if observation.traits & LIFECYCLE and not observation.traits & rule.provoked_by:
+    if observation.traits & (LIFECYCLE | Trait.LOSES_PLACE) and not observation.traits & rule.provoked_by:
         return []
     is_held = observation.has(Trait.HOLDS_ONE_CALL)
     if is_held and not rule.about & (About.TIMEOUT | About.EXIT):

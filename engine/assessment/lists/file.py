@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from engine.assessment import questions
 from engine.assessment.lists import variables
-from engine.assessment.plan_parts import FAIL_ON, Place
+from engine.assessment.plan_parts import FAIL_ON, Place, registered_name
 from engine.errors import BadInput, Problem, shape, suggest
 from engine.experiment import Experiment, objectives, sizes
 from engine.experiment.from_document import ExperimentReader
@@ -64,7 +64,10 @@ class Asked(NamedTuple):
         own = Place(self.caller or self.service, self.service, self.question)
         if self.caller or own in offered:
             return [own]
-        return [place for place in offered if place[1:] == own[1:]] or [own]
+        about_service = (place for place in offered if place.dependency == self.service)
+        return [p for p in about_service if self.question in (p.question, registered_name(p.question))] or [
+            own
+        ]
 
 
 class Saved(NamedTuple):
@@ -246,7 +249,7 @@ class _FileReader(Reader):
         if not names:
             self.bad(f"{where}.question", "Name a question, such as down, slow or node-killed.")
         for name in names:
-            if name not in questions.REGISTRY:
+            if not questions.is_known(name):
                 known = suggest(name, questions.in_order())
                 self.bad(f"{where}.question", f"Unknown question {name!r}; {known}")
             elif caller not in ("", service) and not has_callers(name):

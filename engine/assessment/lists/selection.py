@@ -4,11 +4,11 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import questions
+from engine.assessment import placement, questions
 from engine.assessment.cluster import question as of_cluster
 from engine.assessment.commands import estimates
 from engine.assessment.paths import service as planned_service
-from engine.assessment.plan_parts import EXPERIMENT, FullPlan, NotTested, Place, Plan, Step
+from engine.assessment.plan_parts import EXPERIMENT, FullPlan, NotTested, Place, Plan, Step, place_lost_in
 from engine.assessment.questions import Trait
 from engine.experiment import Experiment
 from engine.formats.json_object import Json
@@ -40,6 +40,8 @@ def tests_in(plan: Plan, steps: Sequence[Step]) -> Iterator[PlannedTest]:
 
 def title_pattern(place: Place, plan: Plan | None = None) -> str:
     """Returns the title of a test, with `{caller}` and `{dependency}` in place of the names."""
+    if lost := place_lost_in(place.question):
+        return placement.title_of(lost).replace("{", "{{").replace("}", "}}")
     if question := of_cluster.every().get(place.question):
         has_leader = not (plan and plan.store) or plan.store.has_leader
         nodes = planned_service(plan, plan.entry).nodes if plan else 0
@@ -54,13 +56,18 @@ def is_of_all_calls(question: str) -> bool:
     return bool(questions.named(question).traits & (Trait.ONE_CALL | Trait.HOLDS_ONE_CALL))
 
 
+def is_of_whole_application(question: str) -> bool:
+    """Returns whether a test of this question is about all services, and not about the one that it names."""
+    return is_of_all_calls(question) or place_lost_in(question) is not None
+
+
 def title_of(pattern: str, caller: str, dependency: str) -> str:
     return pattern.format(caller=caller, dependency=dependency)
 
 
 def description_of(question: str) -> str:
     """Returns the first sentence of the question's entry in the manual, or "" if this version lacks the question."""
-    if question not in questions.REGISTRY:
+    if not questions.is_known(question):
         return ""
     entry = " ".join((questions.named(question).__doc__ or "").split())
     sentence, period, _ = f"{entry} ".partition(". ")

@@ -41,7 +41,7 @@ def shortened(plan: Plan, step: Step, record: Record) -> Step:
 def _suits(plan: Plan, step: Step) -> bool:
     """Good passes don't show that a worker has recovered, or that all nodes of a cluster have."""
     is_special = step.writes_data or step.key in OF_ALL_ARROWS or is_search(step) or plan.verifies
-    if is_special or not (plan.journeys and step.questions and "pace" in step.document):
+    if is_special or step.lost_place or not (plan.journeys and step.questions and "pace" in step.document):
         return False
     if step.service == step.dependency and paths.service(plan, step.service).nodes > 1:
         return False

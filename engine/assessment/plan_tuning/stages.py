@@ -25,6 +25,7 @@ class Stage(IntEnum):
     NODES_OF_STORE = auto()
     LIFECYCLE_OF_CALLER = auto()
     NODES_ASKED_ALONE = auto()
+    LOST_PLACES = auto()
     DATA_OF_ENTRY = auto()  # its last questions may destroy the data that journeys need
 
 
@@ -33,6 +34,8 @@ def stage_of(step: Step, scope: Scope) -> Stage:
     is_application = dependency.kind in (*SPEAKS_HTTP, WORKER)
     if step.writes_data:
         return Stage.DATA_OF_ENTRY
+    if step.lost_place:
+        return Stage.LOST_PLACES
     if step.key == HELD_CALLS:
         return Stage.HELD_CALLS
     if step.key == EACH_CALL:

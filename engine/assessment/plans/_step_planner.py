@@ -27,6 +27,7 @@ from engine.assessment.plans._feasibility import (
     gap_from_error,
     read_faults,
 )
+from engine.assessment.plans._lost_places import LossPlanner
 from engine.assessment.plans.plan_scope import Scope
 from engine.assessment.questions import (
     SPEAKS_HTTP,
@@ -87,6 +88,18 @@ class StepPlanner:
             ]
             self._store_check = store.check
         return store
+
+    def add_lost_places(self, store: of_store.StorePlan | None) -> None:
+        """Adds a step for each zone and each host. Without journeys, a store's workload stands for its users."""
+        under_workload = store.store if store and store.steps and not self._scope.journeys else None
+        planner = LossPlanner(
+            self._scope, self._options, self._feasibility, self._allow, self.failovers, under_workload
+        )
+        for planned in planner.plan_losses():
+            if isinstance(planned, Step):
+                self.steps.append(planned)
+            else:
+                self.not_tested.append(planned)
 
     def _with_plan_notes(self, step: Step) -> Step:
         """Returns the step with notes on what its faults will touch on the live nodes, such as data directories."""

@@ -5,8 +5,17 @@ from contextlib import suppress
 from dataclasses import replace
 
 from engine.assessment.call_question import steps as each_call
-from engine.assessment.plan_parts import PART, NotTested, Plan, Step, Verified, store_key
-from engine.assessment.questions import REGISTRY, Trait, named
+from engine.assessment.plan_parts import (
+    PART,
+    NotTested,
+    Plan,
+    Step,
+    Verified,
+    place_lost_in,
+    registered_name,
+    store_key,
+)
+from engine.assessment.questions import REGISTRY, Trait, is_known, named
 from engine.assessment.signs.proof import roles, situations
 from engine.assessment.timeouts import steps as held_calls
 from engine.errors import BadInput, Problem, suggest
@@ -31,11 +40,13 @@ def chosen(
         )
     every: list[Step | NotTested] = [*steps, *not_tested]
     names = {name: None for one in every for name in (one.service, one.dependency)}
-    questions = {word for word in only if word in REGISTRY and word not in names}
+    questions = {word for word in only if is_known(word) and word not in names}
     services = {word for word in only if word in names}
     # The step of a store's question is missing if it can't run now. Its gap then says why.
     refused = {
-        store_key(gap.service, gap.question): gap for gap in not_tested if named(gap.question).of_cluster
+        store_key(gap.service, gap.question): gap
+        for gap in not_tested
+        if named(gap.question).of_cluster or place_lost_in(gap.question)
     }
     left_out = [refused[word.removesuffix(PART)] for word in only if word.removesuffix(PART) in refused]
     keys = (
@@ -47,21 +58,19 @@ def chosen(
         selects_all_services = not (services or parts or left_out)
         return not services.isdisjoint((one.service, one.dependency)) or selects_all_services
 
+    def is_asked(question: str) -> bool:
+        return not questions.isdisjoint((question, registered_name(question))) if questions else True
+
     def asked(step: Step) -> set[str]:
         wholes = [part for part in parts if part.whole == step.key]
         if is_named(step):
             wholes.append(step)
-        return {q for whole in wholes for q in whole.questions.values() if q in (questions or REGISTRY)}
+        return {q for whole in wholes for q in whole.questions.values() if is_asked(q)}
 
     def part_of(step: Step) -> Step | None:
         if held_calls.is_step(step) and services and step not in parts:  # it would hit other services too
             return None
-        if (
-            each_call.is_step(step)
-            and services
-            and step not in parts
-            and step.asked[0] in (questions or REGISTRY)
-        ):
+        if each_call.is_step(step) and services and step not in parts and is_asked(step.asked[0]):
             return each_call.narrowed(step, services)
         return step.only(kept) if (kept := asked(step)) else None
 
@@ -70,7 +79,7 @@ def chosen(
         tuple(
             one
             for one in not_tested
-            if one in left_out or (is_named(one) and one.question in ("", *(questions or REGISTRY.names())))
+            if one in left_out or (is_named(one) and (not one.question or is_asked(one.question)))
         ),
     )
 
@@ -95,6 +104,8 @@ def for_verification(
 
 def _recreating(step: Step, verified: Verified) -> Step:
     """Returns the step that hits the same role as before, and brings the finding's situation about."""
+    if step.lost_place:
+        return step
     own = (case for case in verified.cases if case.dependency == step.dependency == step.service)
     by_question = {case.question: case.role for case in own}
     asked = zip(step.questions.values(), step.document["faults"], strict=True)

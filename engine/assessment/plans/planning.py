@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
-from engine.assessment import questions
+from engine.assessment import placement, questions
 from engine.assessment.cluster import planning as of_store
 from engine.assessment.cluster import selection
 from engine.assessment.commands import changes, estimates
@@ -31,6 +31,7 @@ from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 from engine.host.process_tracking import host_snapshot
 from engine.inspection.dependencies import call_learning
+from engine.inspection.placement import read_quorum
 from engine.target import Target
 from engine.wire.words import without_secrets
 
@@ -78,6 +79,8 @@ def plan(
         calls = ()
     else:
         planner.add_application(has_entry_nodes=not has_only_store_steps)
+    if not options.failover_command:
+        planner.add_lost_places(store)
     unselected = [step for step in planner.steps if selection.is_unselected(step, options)]
     planner.not_tested += map(selection.unselected, unselected)
     wanted = (step for step in planner.steps if step not in unselected)
@@ -114,9 +117,7 @@ def plan(
         chosen,
         not_tested,
         round(sum(step.duration for step in chosen), 1),
-        tuple(
-            _service_summary(s, planner, asks_for_socket=rehearse and s is not entry) for s in scope.services
-        ),
+        _service_summaries(scope, planner, live=rehearse),
         tuple(scope.journeys),
         tuple(repairs(chosen)),
         options.fail_on,
@@ -154,6 +155,18 @@ def _description_gaps(scope: Scope, *, has_calls: bool) -> list[NotTested]:
             remedy = "Add it as a service, or name its host and port."
             gaps.append(NotTested(service.name, unknown, "", f"{unknown} is not a known service.", remedy))
     return gaps
+
+
+def _service_summaries(scope: Scope, planner: StepPlanner, *, live: bool) -> tuple[Service, ...]:
+    summaries = [
+        _service_summary(s, planner, asks_for_socket=live and s is not scope.entry) for s in scope.services
+    ]
+    if not placement.places_to_test(scope.services):
+        return tuple(summaries)
+    return tuple(
+        placement.with_placement(summary, service, read_quorum(service, live=live))
+        for summary, service in zip(summaries, scope.services, strict=True)
+    )
 
 
 def _service_summary(service: Target, planner: StepPlanner, *, asks_for_socket: bool) -> Service:

@@ -86,6 +86,8 @@ def _why_spoiled(step: Step, pulses: Sequence[Fault], result: Result) -> str:
         return f"This machine stalled for {text.seconds(stalled)} of the fault."
     if all(f.untested and not f.ended_by_restart for f in pulses) or last.untested_cause == Cause.NO_HITS:
         return _why_untested(last)
+    if step.lost_place and (part := next((fault for fault in pulses if fault.untested), None)):
+        return _why_untested(part)
     if failing := _failing_before(start, result):
         return f"{text.capitalize(text.join(failing))} failed before the fault."
     ids = {fault.id for fault in pulses}

@@ -9,7 +9,16 @@ from dataclasses import dataclass, replace
 from enum import Flag, auto
 from typing import ClassVar, NamedTuple
 
-from engine.assessment.plan_parts import Journey, NotTested, Options, Plan, Step, Try
+from engine.assessment.plan_parts import (
+    Journey,
+    NotTested,
+    Options,
+    Plan,
+    Step,
+    Try,
+    place_lost_in,
+    registered_name,
+)
 from engine.experiment.objectives import RTO_MARGIN
 from engine.experiment.reader import shown
 from engine.experiment.templates.promises import POOL, shape_of
@@ -70,6 +79,7 @@ class Trait(Flag):
     STALLS_DISK = auto()  # the disk of a store's leader gives no answer
     HITS_COORDINATOR = auto()  # members of what decides on a store's leader are down
     REPEATS_FAILOVER = auto()  # the leader of a store fails twice in one run
+    LOSES_PLACE = auto()  # all nodes of a zone or a host are down, in several services
 
 
 # These faults break the caller on purpose, so only the rules that they provoke judge them.
@@ -258,7 +268,16 @@ REGISTRY: Registry[Question] = Registry(__name__, Question, "question", family="
 
 def named(name: str) -> Question:
     """A stored question that this version lacks gets neutral wording and no traits."""
-    return REGISTRY.get(name)() if name in REGISTRY else Question()
+    return REGISTRY.get(registered_name(name))() if is_known(name) else Question()
+
+
+def is_known(name: str) -> bool:
+    return registered_name(name) in REGISTRY
+
+
+def circumstance(name: str, dependency: str, leader: str = "the leader") -> str:
+    """Returns words such as `while db was down`."""
+    return named(name).circumstance.format(dependency=dependency, leader=leader, place=place_lost_in(name))
 
 
 def in_order() -> dict[str, Question]:

@@ -11,7 +11,7 @@ class HostDown(ClusterQuestion):
     """The leader of a cluster gets SIGKILL, and so do the Sentinels or the members of Patroni's etcd on its host.
 
     Another node should take the writes. If all nodes share a host, one member is killed. Nothing else on the host is
-    stopped. The plan names the members, since they may serve other clusters too.
+    stopped, unlike in `host-lost`. The plan names the members, since they may serve other clusters too.
     """
 
     circumstance = "when the host of the leader of {dependency} was down"
@@ -27,7 +27,7 @@ class HostDown(ClusterQuestion):
         if store.is_in_pods:
             raise Refused(
                 "The loss of a host can't be tested on pods, because other workloads share their Kubernetes node.",
-                "Assess a store with the same settings on hosts or in Docker.",
+                "Use host-lost, which kills only the application's pods there.",
             )
         members = store.coordinator.known(store.service)
         if not (most := max(map(len, store.coordinator.beside.values()))):

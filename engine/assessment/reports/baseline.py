@@ -13,7 +13,7 @@ from engine.assessment.coverage import single_calls
 from engine.assessment.coverage.table import row_of
 from engine.assessment.diagnosis import key_suffixes
 from engine.assessment.plan_parts import ALL_CALLS, Case, NotTested, Trial
-from engine.assessment.questions import Trait
+from engine.assessment.questions import Trait, circumstance
 from engine.assessment.reports.reporting import concluded
 from engine.assessment.result import (
     CLEAR,
@@ -30,7 +30,7 @@ from engine.assessment.result import (
     Report,
 )
 from engine.assessment.signs.proof import clean_runs
-from engine.assessment.signs.sign import circumstance, key
+from engine.assessment.signs.sign import key
 from engine.errors import BadInput, Problem, shape, suggest
 from engine.formats import text
 from engine.judge.result_parts import traced_calls

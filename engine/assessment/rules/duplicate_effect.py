@@ -31,7 +31,9 @@ class DuplicateEffect(Rule):
     fix = "Send an idempotency key with each attempt, or retry only calls that are safe to repeat."
     category = DATA
     chart = kinds.MARKS
-    provoked_by = Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS | Trait.INTERRUPTS_JOBS
+    provoked_by = (
+        Trait.LOSES_RESPONSES | Trait.SILENT | Trait.KILLS | Trait.INTERRUPTS_JOBS | Trait.LOSES_PLACE
+    )
     needs = "a journey with a data check, and lost responses"
     about = About.DUPLICATES
 

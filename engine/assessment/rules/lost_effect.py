@@ -50,13 +50,21 @@ class LostEffect(Rule):
     category = DATA
     chart = kinds.MARKS
     provoked_by = (
-        Trait.UNAVAILABLE | Trait.ENDS_NODE | Trait.LOSES_RESPONSES | Trait.DEPLOYS | Trait.INTERRUPTS_JOBS
+        Trait.UNAVAILABLE
+        | Trait.ENDS_NODE
+        | Trait.LOSES_RESPONSES
+        | Trait.DEPLOYS
+        | Trait.INTERRUPTS_JOBS
+        | Trait.LOSES_PLACE
     )
     needs = "a journey with a data check"
     about = About.LOSSES
     key_suffix = ":in-crash|:on-error"  # these need different fixes
 
     def check(self, observation: Observation, history: History) -> Iterator[Outcome]:
+        if place := observation.step.lost_place:
+            yield from _with_lost_place(observation, history, place.kind)
+            return
         by_cause = losses.of(observation, history)
         if wrong := effect_rules.without_fault(observation, LOST):
             yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
@@ -77,6 +85,24 @@ class LostEffect(Rule):
             yield losses.compare_with_objectives(observation, _on_the_way(observation, loss))
         else:
             yield from losses.cleared(observation, by_cause)
+
+
+def _with_lost_place(observation: Observation, history: History, kind: str) -> Iterator[Outcome]:
+    """Several services were down at once, so the run can't tell which of them lost the data."""
+    if wrong := effect_rules.without_fault(observation, LOST):
+        yield NotMeasured(wrong[0].words.lost_without_fault(), CHECK_THE_EFFECT, is_inconclusive=True)
+    if not (wrong := effect_rules.caused_by_fault(observation, LOST, history)):
+        yield from effect_rules.counted(observation, LOST)
+        return
+    worst = wrong[0]
+    words = worst.words.stalled if worst.effect.stalled else worst.words.lost
+    sentence = f"{words(worst.number, worst.total)} {observation.circumstance}, although acknowledged"
+    fix = (
+        f"Confirm a write only when a node outside its {kind} has it. "
+        "Make workers retry a failed job, and remove it from its queue only when it is done."
+    )
+    found = effect_rules.found(observation.dependency, sentence, wrong)
+    yield losses.compare_with_objectives(observation, replace(found, fix=fix, directness=-1, is_between=True))
 
 
 def _dropped(observation: Observation, loss: losses.Loss) -> Found:

@@ -5,13 +5,26 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from engine import managers
-from engine.assessment import questions
-from engine.assessment.plan_parts import ALL_CALLS, PART, Journey, Plan, Service, Step, Try
+from engine.assessment import placement, questions
+from engine.assessment.advice import Store
+from engine.assessment.plan_parts import (
+    ALL_CALLS,
+    PART,
+    Journey,
+    Plan,
+    Service,
+    Step,
+    Try,
+    question_about,
+    store_key,
+)
 from engine.assessment.questions import LEAST, Trait
 from engine.assessment.runs.matching import question_of
 from engine.assessment.signs.observations import Observation, observations
 from engine.experiment import Experiment
 from engine.experiment.reader import shown
+from engine.faults import FaultTrait
+from engine.inspection.placement import quorum_from
 from engine.journeys import TIMEOUT
 from engine.judge.result import Fault, Result
 from engine.target import Target
@@ -39,7 +52,7 @@ class RunRecord:
         plan = Plan(
             self.service(result.user_recovery.service).name,
             self._steps(),
-            services=tuple(map(_service, self.services)),
+            services=tuple(map(self._summarize, self.services)),
             journeys=self._journeys(),
         )
         found = observations(plan, [Try(step.key, self.run, result) for step in plan.steps])
@@ -49,6 +62,16 @@ class RunRecord:
     def observations_despite_stalls(self) -> list[Observation]:
         """The same as if this host had kept up. They tell only about losses, which a busy host can't cause."""
         return replace(self, result=replace(self.result, unmeasured=(), doubt="")).observations
+
+    def _summarize(self, service: Target) -> Service:
+        """Only the loss of a zone or host needs the quorum, which follows from the recorded settings."""
+        if not any(step.loss for step in self.experiment.faults):
+            return _service(service)
+        recorded = Store(self.result, service.kind, service.name)
+        quorum = quorum_from(
+            service, lambda name: {n: row.value for row in recorded.values(name) for n in row.nodes}
+        )
+        return placement.with_placement(_service(service), service, quorum)
 
     def _steps(self) -> tuple[Step, ...]:
         steps: dict[str, Step] = {}
@@ -65,18 +88,26 @@ class RunRecord:
 
     def _step(self, number: int, fault: Fault) -> Step | None:
         planned, hit = self.experiment.faults[number], self.service(fault.service)
+        timing = {"for": shown(planned.duration)} | ({"until": planned.until.text()} if planned.until else {})
+        entries = {"faults": [timing | {fault.name: {"nodes": list(planned.fault.nodes)}}]}
+        if planned.loss:
+            entry, asked = (
+                self.service(self.result.user_recovery.service).name,
+                question_about(planned.loss.place),
+            )
+            key = store_key(entry, asked) + ("" if fault.has(FaultTrait.ENDS_NODE) else " by a cut")
+            return Step(key, entry, entry, {f"f{number}": asked}, entries, planned.duration)
         to = planned.fault.destination
         callers = [hit.name] if to else [each.name for each in self.services if hit.name in each.depends_on]
         if not (question := question_of(planned, fault, hit, self.result, has_callers=bool(callers))):
             return None
         whole = hit.name if questions.named(question).of_nodes else ALL_CALLS + hit.name
-        timing = {"for": shown(planned.duration)} | ({"until": planned.until.text()} if planned.until else {})
         return Step(
             (f"{hit.name} -> {to.name}" if to else whole) + PART + question,
             hit.name,
             to.name if to else hit.name,
             {f"f{number}": question},
-            {"faults": [timing | {fault.name: {"nodes": list(planned.fault.nodes)}}]},
+            entries,
             planned.duration,
             callers=tuple(callers),
         )
@@ -116,7 +147,7 @@ def _service(service: Target) -> Service:
 def _is_conclusive(observation: Observation) -> bool:
     """Whether the fault lasted long enough, and was the only one until users had recovered."""
     fault = observation.fault
-    others = [other for other in observation.result.faults if other.id != fault.id]
+    others = [other for other in observation.result.faults if other.id not in observation.fault_ids]
     back = (fault.healed_at or observation.end) if observation.has_recovered else observation.last_pass
     overlaps = any(o.injected_at < back and (o.healed_at or back) > fault.injected_at for o in others)
     return not overlaps and (observation.needed >= LEAST or observation.has(Trait.ENDS_NODE))

@@ -53,7 +53,7 @@ def outage_under(observation: Observation) -> Outage:
     if observation.step.writes_data:
         return _pause_of_writes(observation)
     journeys = [journey.under for journey in observation.journeys]
-    backlogs = [each for each in observation.result.backlogs if each.fault == observation.fault.id]
+    backlogs = [each for each in observation.result.backlogs if each.fault in observation.fault_ids]
     if not all(under.recovered for under in journeys) or any(backlog.is_open for backlog in backlogs):
         return Outage(None, has_ended=False)
     if observation.recovery_doubt:

@@ -98,12 +98,12 @@ class Observation:
         if self.fault.has(FaultTrait.DROPS_UNSYNCED) and not self.step.writes_data:
             return f"when {self.dependency} lost power"
         leader = "a node" if self.plan.store and not self.plan.store.has_leader else "the leader"
-        return questions.named(self.question).circumstance.format(dependency=self.dependency, leader=leader)
+        return questions.circumstance(self.question, self.dependency, leader)
 
     @property
     def afterwards(self) -> str:
         """`after db was back`."""
-        name = self.dependency
+        name = self.step.lost_place or self.dependency
         return (
             f"after the disk of {name} had room again"
             if self.has(Trait.FILLS_DISK)
@@ -137,6 +137,11 @@ class Observation:
         return self.step.service == self.step.dependency
 
     @property
+    def fault_ids(self) -> tuple[str, ...]:
+        """The id of its fault, or those of all parts of a lost zone or host."""
+        return tuple(self.step.questions) if self.step.lost_place else (self.fault.id,)
+
+    @property
     def first_fault(self) -> Fault:
         """The partition that has prepared the kill of a leader, or else the fault itself."""
         if not self.has(Trait.STOPS_REPLICATION):
@@ -155,13 +160,13 @@ class Observation:
     @property
     def _planned(self) -> Json:
         number = list(self.step.questions).index(self.fault.id.partition(".")[0])
-        fault: Json = self.step.document["faults"][number]
+        fault: Json = self.step.faults[number]
         return fault
 
     @property
     def roles(self) -> tuple[str, ...]:
         """The roles that the fault's nodes had. A question about a store names the role itself."""
-        if self.part or self.step.writes_data or not self.on_nodes:
+        if self.part or self.step.writes_data or self.step.lost_place or not self.on_nodes:
             return ()
         parameters = next((each for each in self._planned.values() if isinstance(each, dict)), {})
         nodes = parameters.get("nodes", [])
@@ -348,7 +353,10 @@ def _of_run(plan: Plan, step: Step, tried: Try) -> Iterator[Observation]:
         yield from _of_held_calls(plan, step, tried) if not any(spoiled.values()) else ()
         return
     last = {step.question(fault.id): fault for fault in result.faults}
-    for fault in sorted(result.faults, key=lambda fault: fault.injected_at):
+    in_order = sorted(result.faults, key=lambda fault: fault.injected_at)
+    if step.lost_place:  # all its nodes are down once the last part has begun
+        in_order = [fault for fault in in_order if step.question(fault.id)][-1:]
+    for fault in in_order:
         question = step.question(fault.id)
         if questions.named(question).traits & questions.LIFECYCLE and fault is not last[question]:
             continue  # the last restart stands for the faults that prepare it

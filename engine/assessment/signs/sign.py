@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from engine.assessment import kinds, paths, questions, rules
+from engine.assessment import kinds, paths, rules
 from engine.assessment.result import Finding
 from engine.assessment.signs.observations import CHECKS, Observation, Seen
 from engine.assessment.signs.proof import roles
@@ -73,11 +73,6 @@ def finding(
 
 def worst_first(journeys: Sequence[Seen]) -> list[Seen]:
     return sorted(journeys, key=lambda journey: -round(journey.failed_share, 1))
-
-
-def circumstance(question: str, dependency: str) -> str:
-    """`while db was down`."""
-    return questions.named(question).circumstance.format(dependency=dependency, leader="the leader")
 
 
 def named(journeys: Sequence[Seen]) -> str:

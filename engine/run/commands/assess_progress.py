@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from contextlib import suppress
 
-from engine.assessment import Plan, Step, Try, wording
+from engine.assessment import Plan, Step, Try, placement, wording
 from engine.assessment.commands import estimates
 from engine.assessment.commands.live_progress import LiveProgress
 from engine.assessment.plan_parts import CALLS, CHECK
@@ -68,7 +68,7 @@ def print_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     width = max((len(step.key) for step in plan.all_steps), default=0)
     for number, step in enumerate(plan.all_steps, 1):
         print(f"{number:>3}  {step.key:<{width}}  {step.duration:>4.0f} s  {_asks(step)}")
-    if warnings := wording.warnings_of(plan.all_steps):
+    if warnings := [*placement.warnings_of(plan.services), *wording.warnings_of(plan.all_steps)]:
         print("Warnings", *(f"  {warning}" for warning in warnings), sep="\n")
     _print_restarts(plan)
     if plan.not_tested:
@@ -87,6 +87,8 @@ def print_short_plan(plan: Plan, backends: Sequence[str] = ()) -> None:
     _print_connection(plan)
     if plan.all_steps and not plan.time_limit:
         print(estimates.explanation())
+    for sentence in placement.warnings_of(plan.services):
+        print(sentence)
     if warnings := wording.warnings_of(plan.all_steps):
         print(*warnings)
     _print_restarts(plan)

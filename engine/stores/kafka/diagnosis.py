@@ -13,7 +13,7 @@ from engine.formats.json_object import Json
 from engine.inspection.placement import Quorum
 from engine.judge.result import Fault, Result
 from engine.stores.kafka import names as kafka_names
-from engine.stores.kafka.controllers import quorum_from
+from engine.stores.kafka.controllers import read_quorum
 
 KIND = "kafka"
 TAKES_DOWN = FaultTrait.ABSENT  # unlike a rolling restart, such a fault has all its nodes down at once
@@ -77,7 +77,7 @@ class Outage:
 
     @property
     def _quorum(self) -> Quorum:
-        return quorum_from(self._setting(kafka_names.ROLES), self._setting(kafka_names.VOTERS))
+        return read_quorum(self._setting)
 
     @property
     def controllers(self) -> tuple[str, ...]:

@@ -89,6 +89,7 @@ class Kafka(Kind):
     failover = session_timeout()
     zone_setting = RACK
     quorum_reader = "engine.stores.kafka.controllers:read_quorum"
+    voter = "controller"
 
     templates = ("database-crashes",)
     workload = "queue"

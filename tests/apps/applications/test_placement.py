@@ -45,8 +45,7 @@ def test_one_form_changes_the_nodes_of_all_services(shop, admin_client):
     assert "2 nodes changed." in save(admin_client, shop, shop_n1=" a ", db_n3="<b>").text
     assert (zones_of("shop"), zones_of("db")) == (["a", "", ""], ["", "", "<b>"])
     assert 'value="&lt;b&gt;"' in admin_client.get(f"/applications/{shop.pk}/map/").text
-    logged = [entry.changes for entry in Entry.objects.all()]
-    assert any("zone" in key and change == ["", "a"] for each in logged for key, change in each.items()), logged
+    assert Entry.objects.filter(kind="node", action="changed", changes__has_key="zone").count() == 2
     assert admin_client.get(f"/api/v1/services/{shop.pk}").json()["nodes"][0]["zone"] == "a"
 
 

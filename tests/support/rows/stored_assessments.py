@@ -18,7 +18,7 @@ from engine.assessment.reports.reporting import concluded
 from engine.assessment.result import Cell, Finding, Report
 from engine.judge.result import Result
 from engine.records.verdict import Judgement, Verdict
-from tests.support.records import assessed
+from tests.support.records import assessed, lost_places
 from tests.support.records.assessed import Changes, Taken
 from tests.support.rows import factories
 
@@ -50,7 +50,10 @@ def result_of(run: Run, changes: Changes) -> Result:
     plan, key = Plan.from_dict(run.attempt.assessment.plan), run.attempt.step
     if key == CHECK and any(taken.stuck for taken in changes.values()):
         return refused()
-    result = assessed.tried(plan, key, changes, str(run.pk)).result
+    if plan.step(key).lost_place:
+        result = lost_places.result(plan, plan.step(key), changes.get(key, Taken()))
+    else:
+        result = assessed.tried(plan, key, changes, str(run.pk)).result
     stuck = any(not under.recovered for journey in result.journeys for under in journey.faults)
     recovery = Judgement("recovery", Verdict.VIOLATED if stuck else Verdict.HELD, "")
     return replace(result, evidence=(recovery,))

@@ -74,7 +74,7 @@ class Guard:
 
     def _risks(self, step: Step) -> Iterator[tuple[str, Risk]]:
         """Yields each risk of the step with its question."""
-        for i, fault in enumerate(step.document["faults"]):
+        for i, fault in enumerate(step.faults):
             question, hits = step.question(f"f{i}"), [(fault.get("service", step.service), fault)]
             if step.writes_data and "service" in fault:
                 hits.append((step.service, DEMOTION))
