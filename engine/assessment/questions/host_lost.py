@@ -8,5 +8,5 @@ class HostLost(LostPlace):
     """
 
     order = 231
-    label = "A host is lost"
+    failure = "A host is lost"
     applies_to = "nodes on at least two hosts"

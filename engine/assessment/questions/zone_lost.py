@@ -9,5 +9,5 @@ class ZoneLost(LostPlace):
     """
 
     order = 230
-    label = "A zone is lost"
+    failure = "A zone is lost"
     applies_to = "nodes in at least two zones"

@@ -10,6 +10,7 @@ from apps.assessments.lists import editing, proposals, running
 from apps.assessments.lists.models import ListedResult, ListedTest
 from apps.assessments.models import Assessment, Finding
 from apps.targets.models import Environment, Node, Target
+from engine.drivers.memory import Memory
 from engine.errors import Refused
 from tests.apps.applications.conftest import perform, states_of
 from tests.apps.assessments.conftest import client_of
@@ -31,6 +32,13 @@ def listed_losses(shop):
     running.propose(test_list, "ada")
     editing.add(test_list, ListedTest.objects.filter(question__contains="-lost:"), "ada")
     return test_list
+
+
+@pytest.fixture(autouse=True)
+def _nodes_stay_down(monkeypatch):
+    """Nothing restarts a simulated node, so its driver has nothing to do for that."""
+    for name in ("keep_down", "let_restart"):
+        monkeypatch.setattr(Memory, name, lambda *arguments: None, raising=False)
 
 
 @pytest.fixture
@@ -60,10 +68,10 @@ def test_a_zone_fails_for_its_placement_and_the_fix_is_verified(zones, shop, adm
         assert "Zone a held all 3 nodes of db." in admin_client.get(url).text
     place(db="abb")
     assert states_of(shop)["Zone b is lost"] == "The zones or hosts of its nodes have changed since"
-    admin_client.post(f"{finding.get_absolute_url()}verify/")
+    admin_client.post(f"{finding.get_absolute_url()}again/")
     perform(Assessment.objects.get(finding=finding))
     finding.refresh_from_db()
-    assert finding.state == "fixed"
+    assert finding.state == Finding.State.CLOSED
     assert states_of(shop)["Zone a is lost"] == "passed"
 
 

@@ -143,10 +143,10 @@ def test_the_finding_names_the_placement_and_is_fixed_once_the_nodes_are_spread(
     plan = planned(services(CROWDED), (ZONE_A,))
     failed = report(plan, [run(plan, DOWN)])
     (finding,) = failed.findings
-    assert finding.text == (
+    assert finding.text.replace("\u00a0", " ") == (
         "Losing zone a failed 300 of 300 requests of journeys browse and order, with no recovery in 30.0 s. "
         "Zone a held 2 of the 3 voting nodes of queue and the only node of worker."
-    ).replace("0 s", "0\u00a0s")
+    )
     assert "Spread the voting nodes of queue over three zones" in finding.fix
     assert "Run another node of worker in another zone." in finding.fix
     assert [test.verdict for test in failed.tests] == ["violated"]

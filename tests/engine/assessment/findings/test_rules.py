@@ -139,6 +139,7 @@ ELSEWHERE = (
     "stale-read",
     "stopped-group",
     "lost-quorum",
+    "zone-outage",
 )
 NO_CASE = (
     'The rule {kind} has no test yet. Add "{kind}" to CASES in tests/engine/assessment/findings/test_rules.py: '

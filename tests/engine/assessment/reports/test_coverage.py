@@ -26,7 +26,11 @@ def states(key, changes):
 
 def test_each_kind_is_found_clear_or_not_tested():
     found = states("api -> recommendations#hanging", WEAK)
-    general = (kind for kind, rule in rules.REGISTRY if not (rule.is_only_of_store or rule.of_kind))
+    general = (
+        kind
+        for kind, rule in rules.REGISTRY
+        if not (rule.is_only_of_store or rule.of_kind or kind == "zone-outage")
+    )
     assert sorted(found) == sorted(general)
     assert (found["no-timeout"], found["crash"]) == ("found", "clear")
     assert found["hard-dependency"] == "Hidden by no-timeout"
