@@ -10,6 +10,7 @@ from typing import Any
 
 from playwright.sync_api import FloatRect, Page, expect, sync_playwright
 
+from chaosboard.demo._shop_code import WITH_KEY, WITHOUT_KEY
 from engine import ROOT
 from engine.inspection.sources.processes import PORTS
 from tests.support.dashboard.board import Board, clear
@@ -59,24 +60,55 @@ def _take(board: Board, page: Page) -> None:
     page.goto(f"{board.url}/runs/{run['id']}/report/")
     expect(page.locator("#player")).to_be_visible()
     page.screenshot(path=IMAGES / "report.png", clip=_top(835))
+    page.goto(f"{board.url}/services/add/")
+    expect(page.get_by_text("Looking for running services")).to_have_count(0)
+    page.screenshot(path=IMAGES / "add-service.png", clip=_top(520))
+    _service(board, page)
+    _follow_tutorial(board, page)
+
+
+def _follow_tutorial(board: Board, page: Page) -> None:
+    code = board.state / "demo" / "shop" / "code" / "calls.py"
+    fixed = code.read_text()
     page.goto(board.url)
-    page.locator("#applications").get_by_role("link", name="shop demo", exact=True).first.click()
+    page.get_by_role("link", name="the shop's tests").click()
+    lost_responses = page.get_by_role("row", name=re.compile("^Responses of .*payments are lost"))
+    expect(lost_responses).to_have_attribute("data-state", "passed")
+    shop = page.url
+    page.screenshot(path=IMAGES / "application.png", full_page=True)
+    code.write_text(fixed.replace(WITH_KEY, WITHOUT_KEY, 1))
+    _add_test(page)
+    page.get_by_role("button", name="Run all").click()
+    expect(page.locator("#latest")).to_contain_text("of 4 tests done")
+    assessment = page.get_by_role("link", name="Watch live").get_attribute("href")
+    expect(page.locator("#latest")).to_have_count(0, timeout=300_000)
+    expect(lost_responses).to_have_attribute("data-state", "failed")
+    page.goto(f"{board.url}{assessment}")
+    expect(page.locator(".finding svg").first).to_be_visible()
+    expect(page.locator(".finding .location").first).to_be_visible()
+    top = page.locator("[data-tabs]").evaluate("tabs => tabs.getBoundingClientRect().top + scrollY")
+    page.screenshot(path=IMAGES / "assessment.png", full_page=True, clip=_top(620, start=round(top) - 8))
+    page.goto(shop)
+    page.get_by_role("navigation", name="Application").get_by_role("link", name="Findings").click()
+    page.get_by_role("link", name="Duplicate write").click()
+    expect(page.locator(".code-lines .own")).to_contain_text(WITHOUT_KEY.strip())
+    code.write_text(fixed)
+    page.get_by_role("button", name="Verify fix").click()
+    expect(page.locator("#verification .pill")).to_have_text("Fixed", timeout=120_000)
+    page.screenshot(path=IMAGES / "fixed.png", clip=_top(760))
+    page.goto(shop)
+    expect(lost_responses).to_have_attribute("data-state", "passed")
+    _schedule(page)
+
+
+def _add_test(page: Page) -> None:
     page.get_by_role("link", name="Add test").click()
     page.get_by_role("radio", name=re.compile("^Slow down")).click()
     expect(page.locator("#start[aria-busy=true]")).to_have_count(0)
     page.get_by_role("radio", name=re.compile("^Calls from .*api.* to .*payments")).click()
     expect(page.locator("#summary[data-ready]")).to_be_visible()
     page.screenshot(path=IMAGES / "experiment.png", full_page=True)
-    _schedule(page)
-    page.goto(f"{board.url}/services/add/")
-    expect(page.get_by_text("Looking for running services")).to_have_count(0)
-    page.screenshot(path=IMAGES / "add-service.png", clip=_top(520))
-    page.goto(f"{board.url}/assessments/1/")
-    expect(page.locator(".finding svg").first).to_be_visible()
-    expect(page.locator(".finding .location").first).to_be_in_viewport()
-    page.screenshot(path=IMAGES / "assessment.png", clip=_top(840))
-    _verify_fix(board, page)
-    _service(board, page)
+    page.get_by_role("button", name="Save", exact=True).click()
 
 
 def _service(board: Board, page: Page) -> None:
@@ -88,30 +120,17 @@ def _service(board: Board, page: Page) -> None:
 
 
 def _schedule(page: Page) -> None:
-    """Saves the test and schedules the shop's list, as the tutorial does."""
-    page.get_by_role("button", name="Save", exact=True).click()
-    page.get_by_role("link", name="Add schedule").click()
+    page.get_by_role("link", name="Edit schedule").click()
     page.get_by_label("When", exact=True).fill("weekdays at 9:30")
     expect(page.locator("#times")).to_contain_text("09:30")
     page.get_by_label("When", exact=True).blur()
     page.screenshot(path=IMAGES / "schedule.png", clip=_top(662))
     page.get_by_role("button", name="Save", exact=True).click()
-    page.wait_for_url(lambda url: "/schedules/add/" not in url)
+    page.wait_for_url(lambda url: not url.endswith("/edit/"))
 
 
-def _verify_fix(board: Board, page: Page) -> None:
-    """Closes the finding of the Valkey, whose setting the demo has restored."""
-    findings = board.api("GET", "findings")["findings"]
-    slow = next(each for each in findings if each["service"] == "valkey demo" and each["experiment"])
-    page.goto(f"{board.url}/findings/{slow['id']}/")
-    page.get_by_role("button", name="Verify fix").click()
-    page.get_by_role("button", name="Start anyway").click()
-    expect(page.locator("#verification .pill")).to_have_text("Fixed", timeout=120_000)
-    page.screenshot(path=IMAGES / "fixed.png", clip=_top(760))
-
-
-def _top(height: int) -> FloatRect:
-    return {"x": 0, "y": 0, "width": 1440, "height": height}
+def _top(height: int, start: int = 0) -> FloatRect:
+    return {"x": 0, "y": start, "width": 1440, "height": height}
 
 
 def _run(board: Board, state: str) -> dict[str, Any] | None:

@@ -105,12 +105,12 @@ def test_the_demo_reaches_its_verdicts_and_the_command_shares_its_state(
         (installed.project / "examples" / "kill.yaml").write_text(patient(KILL).replace("8081", str(other)))
         assert "PASSED" in installed.run("run", "examples/kill.yaml")
 
-        wait_for("shop demo: assessing")
+        wait_for("shop demo: running its tests")
         wait_for("the setting is restored")
         verdicts = re.findall(
             r"^(\w+) demo: [A-Z]+ \(\w+\): (?!Run error).*/report/$", output.read_text(), re.M
         )
-        assert verdicts == ["etcd", "valkey", "valkey"], output.read_text()
+        assert sorted(verdicts) == ["etcd", "valkey", "valkey"], output.read_text()
         assert "valkey demo: FAILED" in output.read_text().partition("down-after-milliseconds")[2]
         assert "Resume with: chaosboard resume" in installed.run("halt", "--reason", "a test")
         wait_for("Demo finished")  # the halt has stopped the assessment

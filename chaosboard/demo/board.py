@@ -3,6 +3,7 @@
 import json
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
@@ -12,7 +13,8 @@ from django.conf import settings
 from django.urls import reverse
 
 from apps.assessments import services as assessments
-from apps.assessments.models import Assessment
+from apps.assessments.finding_list import verifying
+from apps.assessments.models import Assessment, Finding
 from apps.dashboard.demo import progress, services
 from apps.experiments.models import Experiment
 from apps.experiments.services import free_name, save_experiment
@@ -22,7 +24,7 @@ from apps.runs.services import request_run
 from apps.targets.models import Target
 from apps.targets.names import find_service
 from apps.targets.services import register as register
-from chaosboard.demo import _sentinels
+from chaosboard.demo import _sentinels, _shop_code, _shop_list
 from engine.assessment.plan_parts import DEFECTS, Options
 from engine.errors import EngineError
 from engine.experiment import load
@@ -34,12 +36,8 @@ FILES = {"etcd demo": "etcd.yaml", "valkey demo": "valkey.yaml", "shop demo": "s
 RUN_TIMEOUT = 150.0  # seconds
 ASSESSMENT_TIMEOUT = 300.0  # seconds
 BY = services.BY
-SHOP = "shop demo"
+SHOP = services.SHOP
 VALKEY = "valkey demo"
-STEPS = tuple(
-    f"{SHOP} api -> {SHOP} {step}"
-    for step in ("payments#hanging,lost-response", "recommendations#errors", "db#hanging")
-)
 FAILURES = ("follower-crash", "leader-partition")  # the second loses writes, and is repeated with WAIT
 
 Say = Callable[[str], None]
@@ -67,15 +65,34 @@ def run_all(systems: dict[str, list[TargetDocument]], url: str, began: float, sa
         for system, documents in systems.items()
         if system != SHOP
     }
-    ended = [run is not None and _wait(run, system, url, say) for system, run in runs.items()]
-    assessment = _attempt(SHOP, say, partial(_assess, systems[SHOP], url, say)) if SHOP in systems else None
-    if runs.get(VALKEY):
-        ended.append(bool(_attempt(VALKEY, say, partial(_run_with_worse_setting, systems[VALKEY], url, say))))
-        ended.append(bool(_attempt(VALKEY, say, partial(_assess_cluster, url, say))))
-    if SHOP in systems:
-        ended.append(assessment is not None and _wait_for_findings(assessment, SHOP, url, say))
+
+    def test_etcd_and_shop() -> bool:
+        ended = [
+            run is not None and _wait(run, name, url, say) for name, run in runs.items() if name != VALKEY
+        ]
+        if SHOP in systems:
+            ended.append(bool(_attempt(SHOP, say, partial(_test_shop, systems[SHOP], url, say))))
+        return all(ended)
+
+    with ThreadPoolExecutor(1) as pool:
+        others = pool.submit(test_etcd_and_shop)
+        ended = [VALKEY not in runs or _test_valkey(runs[VALKEY], systems[VALKEY], url, say), others.result()]
     say(f"See what got worse and what to fix first on the Overview  {url}/")
+    if shop := services.of_demo().filter(name=SHOP, demo=Target.Demo.ON).first():
+        say(f"Start with the shop's tests  {url}{_page_of(shop.pk)}")
     say(f"Demo finished in {time.time() - began:.0f} s. Press Ctrl-C to stop.")
+    return all(ended)
+
+
+def _test_valkey(run: Run | None, documents: list[TargetDocument], url: str, say: Say) -> bool:
+    if run is None:
+        return False
+    steps = (
+        partial(_wait, run, VALKEY, url, say),
+        partial(_run_with_worse_setting, documents, url, say),
+        partial(_assess_cluster, url, say),
+    )
+    ended = [_attempt(VALKEY, say, step) for step in steps]
     return all(ended)
 
 
@@ -123,42 +140,66 @@ def _wait(run: Run, system: str, url: str, say: Say) -> bool:
     return True
 
 
-def _assess(documents: list[TargetDocument], url: str, say: Say) -> Assessment:
-    """Starts a few of the shop's tests, which become its list. Its experiment is left for the user to run."""
+def _test_shop(documents: list[TargetDocument], url: str, say: Say) -> bool:
+    """Runs the shop's list, fixes one of the defects that it finds, and schedules the list."""
     services.turn_on(_sentinels.on_map(documents))
     experiment_for(SHOP)
     shop = Target.objects.get(name=SHOP)
-    assessment = assessments.begin(shop, Options(only=STEPS, fail_on=DEFECTS), by=BY, trigger="demo")
-    say(f"{SHOP}: assessing three of its dependencies  {url}{_page_of(assessment)}")
-    _report(SHOP, progress.Stage.TESTING, "Tests of three dependencies", _page_of(assessment))
-    return assessment
+    assessment, page = _shop_list.run_list(shop), _page_of(shop.pk)
+    say(f"{SHOP}: running its tests  {url}{page}")
+    _report(SHOP, progress.Stage.TESTING, "Run all", page)
+    is_done = _wait_for_findings(assessment, SHOP, url, say)
+    if is_done and (finding := _shop_list.find_double_charge(assessment)):
+        _report(SHOP, progress.Stage.TESTING, "Verify fix", finding.get_absolute_url())
+        is_done = _fix_and_verify(finding, url, say)
+    if is_done and (schedule := _shop_list.schedule_list(shop)):
+        say(f"{SHOP}: its tests have a schedule  {url}{reverse('schedules:edit', args=[schedule.pk])}")
+    _report(SHOP, progress.Stage.DONE, "Open tests", page)
+    return is_done
+
+
+def _fix_and_verify(finding: Finding, url: str, say: Say) -> bool:
+    file = _shop_code.fix_double_charge(Target.objects.get(name=_shop_list.API).to_engine())
+    say(f"{SHOP}: fixing the double charge in {file}")
+    say(f"  - {_shop_code.WITHOUT_KEY.strip()}\n  + {_shop_code.WITH_KEY.strip()}")
+    is_done = _wait_for_end(_shop_list.verify_fix(finding))
+    finding.refresh_from_db()
+    if outcome := verifying.verification(finding):
+        say(f"{SHOP}: {outcome.pill[0]}. {outcome.text}  {url}{finding.get_absolute_url()}")
+    return is_done
 
 
 def _assess_cluster(url: str, say: Say) -> bool:
-    """Tests as many failures as fit beside the shop's assessment. *Continue* runs the others."""
+    """Tests as many failures as fit beside the shop's tests. *Continue* runs the others."""
     options = Options(only=FAILURES, fail_on=DEFECTS)
     assessment = assessments.begin(Target.objects.get(name=VALKEY), options, by=BY, trigger="demo")
     say(f"{VALKEY}: assessing what it survives  {url}{assessment.get_absolute_url()}")
     _report(VALKEY, progress.Stage.TESTING, "Assessment of the cluster", assessment.get_absolute_url())
-    return _wait_for_findings(assessment, VALKEY, url, say)
+    is_done = _wait_for_findings(assessment, VALKEY, url, say)
+    _report(VALKEY, progress.Stage.DONE, "Open tests", _page_of(assessment.target_id))
+    return is_done
 
 
-def _page_of(assessment: Assessment) -> str:
-    """Returns the path of the page of the assessed application."""
-    return reverse("applications:detail", args=[assessment.target_id])
+def _page_of(entry: int) -> str:
+    """Returns the path of the page of the application with this entry service."""
+    return reverse("applications:detail", args=[entry])
 
 
-def _wait_for_findings(assessment: Assessment, system: str, url: str, say: Say) -> bool:
-    page, deadline = f"{url}{_page_of(assessment)}", time.monotonic() + ASSESSMENT_TIMEOUT
+def _wait_for_end(assessment: Assessment) -> bool:
+    """Returns whether the assessment got done in time."""
+    deadline = time.monotonic() + ASSESSMENT_TIMEOUT
     while assessment.state == Assessment.State.RUNNING and time.monotonic() < deadline:
         time.sleep(0.5)  # other processes run the assessment
         assessment.refresh_from_db()
+    return assessment.state == Assessment.State.DONE
+
+
+def _wait_for_findings(assessment: Assessment, system: str, url: str, say: Say) -> bool:
+    is_done, page = _wait_for_end(assessment), f"{url}{_page_of(assessment.target_id)}"
     report = assessments.report_of(assessment)
-    is_done = assessment.state == Assessment.State.DONE
     say(f"{system}: {report.headline if is_done else assessment.reason or 'still running'}  {page}")
     for finding in report.findings:
         say(f"  {finding.title}: {finding.text}")
         if finding.location:
             say(f"    Location: {finding.location}")
-    _report(system, progress.Stage.DONE, "Open tests", _page_of(assessment))
     return is_done

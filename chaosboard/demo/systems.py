@@ -14,13 +14,13 @@ import psutil
 
 from apps.dashboard.demo import progress
 from chaosboard import processes
+from chaosboard.demo._shop_code import EditableShop
 from engine.errors import EngineError
 from engine.formats.text import join
 from engine.lab import CannotRun, fetching, programs
 from engine.lab.cluster import Cluster
 from engine.lab.programs import Program
 from engine.lab.systems import REGISTRY
-from engine.lab.systems.shop import Shop
 from engine.state import PART
 
 PORTS = {
@@ -28,7 +28,7 @@ PORTS = {
     "valkey": (23611, 23612, 23613, 23621, 23622, 23623),
     "shop": tuple(range(23811, 23829)),
 }
-# The short assessment finds the first three. A whole one finds the others, too.
+# The demo's tests find the first three. The proposed tests find the others.
 WEAK = ("duplicate-effect", "hard-dependency", "retry-storm", "no-timeout", "lost-writes", "lost-effect")
 
 
@@ -140,7 +140,7 @@ def _system(name: str, state: Path) -> Cluster:
     """Links let the shop's outgoing calls fail and cut Valkey's leader off, both without root."""
     is_shop = name == "shop"
     return Cluster(
-        Shop(weak=list(WEAK)) if is_shop else REGISTRY.get(name)(),
+        EditableShop(weak=list(WEAK)) if is_shop else REGISTRY.get(name)(),
         progress.folder(state) / name,
         state,
         name=f"{name} demo",

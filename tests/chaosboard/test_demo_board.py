@@ -3,16 +3,21 @@
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 
 from apps.dashboard.demo import progress
 from apps.experiments.models import Experiment
 from apps.targets.models import Node, Target
-from chaosboard.demo import board
+from chaosboard.demo import _shop_code, board
 from chaosboard.demo.systems import Demo
+from engine import ROOT
+from engine.errors import Refused
 from engine.lab import CannotRun
 from engine.lab.cluster import Cluster
+from engine.lab.systems.shop import CODE
 from engine.stores.etcd.lab import Etcd
+from engine.target import Target as Service
 from tests.support.rows import factories
 
 
@@ -84,3 +89,37 @@ def test_the_demo_leaves_a_users_experiment_with_the_same_name_alone() -> None:
     names = {board.experiment_for("etcd demo").name for _ in range(2)}
     own.refresh_from_db()
     assert (names, own.target.name, own.versions.count()) == ({"Leader failure under load 2"}, "orders", 1)
+
+
+def test_the_tutorial_shows_the_fix_of_the_demo() -> None:
+    tutorial = (ROOT / "docs" / "tutorial.md").read_text()
+    line = (CODE / _shop_code.FILE).read_text().splitlines(keepends=True).index(_shop_code.WITHOUT_KEY) + 1
+    assert f"line {line} of `var/demo/shop/{_shop_code.FOLDER}/{_shop_code.FILE}`" in tutorial
+    assert f"-{_shop_code.WITHOUT_KEY}+{_shop_code.WITH_KEY}" in tutorial
+
+
+@pytest.mark.systems
+@pytest.mark.sweep
+def test_the_running_shop_charges_a_repeated_order_once_after_the_fix(tmp_path: Path) -> None:
+    shop = Cluster(_shop_code.EditableShop(nodes=1, weak=["duplicate-effect"]), tmp_path, name="shop")
+
+    def count_charges(ref: str) -> int:
+        url = f"http://{shop.node('api1').address}"
+        with httpx.Client(base_url=url, trust_env=False, verify=False, timeout=30) as client:
+            login = {"user": "anna", "password": (tmp_path / "customer.password").read_text()}
+            client.headers["Authorization"] = f"Bearer {client.post('/login', json=login).json()['token']}"
+            for _ in range(2):
+                client.post("/orders", json={"item": 1, "ref": ref}).raise_for_status()
+            charges = client.get(f"https://{shop.node('payments').address}/charges").json()
+        return sum(charge["ref"] == ref for charge in charges)
+
+    try:
+        shop.start()
+        api = Service.from_dict(shop.document("api"))
+        assert count_charges("before") == 2
+        assert _shop_code.fix_double_charge(api).is_relative_to(tmp_path)
+        assert count_charges("after") == 1
+        with pytest.raises(Refused, match="was edited"):
+            _shop_code.fix_double_charge(api)
+    finally:
+        shop.stop()

@@ -16,7 +16,7 @@ from tests.support.runs.wardens import end_warden
 
 pytestmark = pytest.mark.systems
 
-PAGE = (ROOT / "docs" / "tutorial.md").read_text()
+PAGE = (ROOT / "docs" / "tutorial.md").read_text().partition("## Find a bug from the terminal")[2]
 BLOCK = re.compile(r"^```(sh|text|diff)\n(.*?)^```", re.DOTALL | re.MULTILINE)
 PORTS = ("8091", "8092", "8093")
 # A stall can't change what this shop answers, so it need not spoil a fault.

@@ -22,6 +22,7 @@ from engine.target import Target as EngineTarget
 from engine.target import TargetDocument
 
 BY = "the demo"
+SHOP = "shop demo"
 
 
 def state_directory() -> Path:

@@ -7,7 +7,7 @@ from django.views.decorators.http import require_http_methods
 
 from apps.accounts import visibility
 from apps.dashboard.demo import progress, removal
-from apps.dashboard.demo.services import BY, of_demo, state_directory
+from apps.dashboard.demo.services import BY, SHOP, of_demo, state_directory
 from apps.experiments.models import Experiment
 from apps.runs.models import Run
 from apps.schedules.models import Schedule
@@ -24,6 +24,7 @@ def banner(_: QueryDict) -> dict[str, object]:
     is_busy = any(not system.has_ended for system in systems)
     return {
         "systems": [system for system in systems if is_busy or system.stage == progress.Stage.ERRORED],
+        "shop": next((system for system in systems if system.system == SHOP and system.path), None),
         "is_busy": is_busy,
         "is_on": Target.Demo.ON in states,
         "has_data": bool(states),

@@ -23,6 +23,7 @@ from engine.target import TargetOptions
 API, DATABASE, CACHE = "api", "db", "cache"
 WORKER, PAYMENTS, RECOMMENDATIONS = "worker", "payments", "recommendations"
 CUSTOMER = "customer"  # the name of the file with the password of the user anna
+CODE = ROOT / "engine" / "lab" / "serving" / "shopping"
 CERTIFICATE = "payments.crt"
 WEAKNESSES = (
     "no-timeout",
@@ -175,11 +176,10 @@ class Shop(System):
 
     def api_command(self, address: str) -> tuple[str, ...]:
         """The API runs in the folder of its code, since the location of a finding is relative to that."""
-        code = ROOT / "engine" / "lab" / "serving" / "shopping"
         return (
             sys.executable, "-m", "gunicorn", "--bind", address, "--workers", "1",
             "--threads", "8" if self.small else "32", "--graceful-timeout", "1" if self.small else "4",
-            *(() if self.small else ("--chdir", str(code))),
+            *(() if self.small else ("--chdir", str(CODE))),
             "engine.lab.serving.shop:application",
         )  # fmt: skip
 
