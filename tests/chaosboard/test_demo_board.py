@@ -8,8 +8,10 @@ import pytest
 
 from apps.dashboard.demo import progress
 from apps.experiments.models import Experiment
+from apps.experiments.services import save_experiment
+from apps.schedules.models import Schedule
 from apps.targets.models import Node, Target
-from chaosboard.demo import _shop_code, board
+from chaosboard.demo import _shop_code, _shop_list, board
 from chaosboard.demo.systems import Demo
 from engine import ROOT
 from engine.errors import Refused
@@ -89,6 +91,20 @@ def test_the_demo_leaves_a_users_experiment_with_the_same_name_alone() -> None:
     names = {board.experiment_for("etcd demo").name for _ in range(2)}
     own.refresh_from_db()
     assert (names, own.target.name, own.versions.count()) == ({"Leader failure under load 2"}, "orders", 1)
+
+
+@pytest.mark.django_db
+def test_the_demo_keeps_a_users_schedule_and_never_schedules_a_users_test() -> None:
+    shop = factories.target(board.SHOP)
+    save_experiment(factories.document(board.SHOP, name="of the demo"), by=board.BY)
+    _shop_list.schedule_list(shop)
+    assert Schedule.objects.get().cron == "0 6 * * 1"
+    Schedule.objects.update(cron="30 9 * * *")
+    _shop_list.schedule_list(shop)
+    assert Schedule.objects.get().cron == "30 9 * * *"
+    Schedule.objects.all().delete()
+    save_experiment(factories.document(board.SHOP, name="of a user"), by="ada")
+    assert _shop_list.schedule_list(shop) is None
 
 
 def test_the_tutorial_shows_the_fix_of_the_demo() -> None:
