@@ -15,8 +15,10 @@ from apps.assessments.lists.models import SETTINGS, ListedTest
 from apps.assessments.models import Assessment
 from apps.audit import versions
 from apps.experiments import risk
+from apps.targets.applications import objectives
 from engine.assessment.cluster import planning as of_store
 from engine.errors import BadInput, EngineError
+from engine.experiment.objectives import write
 from engine.formats.text import count
 
 
@@ -96,15 +98,18 @@ def edit(request: HttpRequest, pk: int) -> HttpResponse:
     initial = {name: getattr(test_list.options, name) for name in SETTINGS}
     form = SettingsForm(
         request.POST if request.method == "POST" else None,
-        initial=initial | {"name": application.entry.application_name},
+        initial=initial | write(application.entry.objectives) | {"name": application.entry.application_name},
         is_store=of_store.is_store(application.entry.to_engine()),
     )
+    with all_that_is_seen():
+        form.mention_stricter(application.entry.objectives, objectives.of_application(application.entry))
     status = 400 if form.is_bound else 200
     if form.is_valid():
         try:
             with versions.saving(test_list, versions.sent_by(request)):
-                editing.save_name(test_list, form.cleaned_data.pop("name"), request.user)
-                editing.save_settings(test_list, form.cleaned_data, request.user)
+                editing.save_name(test_list, form.cleaned_data["name"], request.user)
+                editing.save_objectives(test_list, form.changed_objectives, request.user)
+                editing.save_settings(test_list, form.options, request.user)
         except versions.Stale:
             status = 409
         except BadInput as error:

@@ -3,11 +3,16 @@
 from django import forms
 from django.http import QueryDict
 
+from apps.targets.forms import ObjectivesForm
+from engine.assessment.lists.file import SETTINGS
 from engine.assessment.plan_parts import DEFECTS, FINDINGS
+from engine.experiment import objectives
 from engine.formats.json_object import Json
+from engine.formats.text import limit
 
 
-class SettingsForm(forms.Form):
+class SettingsForm(ObjectivesForm):
+    field_order = ("name",)
     name = forms.CharField(
         max_length=100, required=False, help_text="If empty, it is named after its services."
     )
@@ -47,3 +52,22 @@ class SettingsForm(forms.Form):
         super().__init__(data, initial=initial, label_suffix="")
         for name in () if is_store else ("locks", "like"):
             del self.fields[name]
+        for key in objectives.KINDS:  # the service's own form can change them while this page is open
+            self.fields[key].show_hidden_initial = True
+
+    def mention_stricter(self, own: objectives.Objectives, in_force: objectives.Objectives) -> None:
+        """Says at each field if another service of the application holds a stricter objective."""
+        for key, value in vars(in_force).items():
+            if value != getattr(own, key):
+                shown = f"{value:,}" if key == "max_lost_writes" else limit(value, "duration")
+                self.fields[
+                    key
+                ].help_text += f" Another of its services sets {shown}, and the stricter one applies."
+
+    @property
+    def changed_objectives(self) -> Json:
+        return {key: self.cleaned_data[key] for key in objectives.KINDS if key in self.changed_data}
+
+    @property
+    def options(self) -> Json:
+        return {key: value for key, value in self.cleaned_data.items() if key in SETTINGS}

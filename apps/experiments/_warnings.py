@@ -34,6 +34,8 @@ def _lax_limits(experiment: Experiment) -> Iterator[str]:
         return
     if experiment.expect.alert_within is not None:  # it needs an outage
         return
+    if experiment.tests_rto:  # an outage until the rollback does not pass
+        return
     longest = max(step.duration for step in experiment.faults)
     times = [t for e in expects for t in (e.users_recover_within, e.recover_within) if t is not None]
     if times and min(times) >= longest:

@@ -27,7 +27,7 @@ from engine import credentials
 from engine._upgrade import CommandSealer
 from engine.errors import BadInput, Problem, Refused
 from engine.experiment import Experiment as Definition
-from engine.experiment import destinations, load, sizes
+from engine.experiment import destinations, load, objectives, sizes
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import Plan, notes, plan, problems_of
 from engine.experiment.privileges import of_experiment
@@ -64,6 +64,9 @@ def check(
         problems.append(
             Problem("targets", "Remove this part. Experiments use the services added to chaosboard.")
         )
+    if definition.objectives:
+        why = "Remove this part. Experiments use the objectives of their application, or the limits in `expect`."
+        problems.append(Problem("objectives", why))
     if not definition.name.isprintable():
         problems.append(Problem("name", "contains an invalid character. Write it on one line."))
     if by is not None:
@@ -345,13 +348,15 @@ def import_experiment(text: str, *, by: str, environment: str = "") -> Experimen
     _refuse_own_blast_radius(definition, data, stored, environment)
     with transaction.atomic():
         new = [service.to_dict() for service in definition.targets if not stored.get(service.name)]
-        register(({**one, "description": "", "max_down": None} for one in new), environment=environment)
+        limits = {definition.target: objectives.write(definition.objectives)}
+        own = ({**one, "description": "", "max_down": None, **limits.get(one["name"], {})} for one in new)
+        register(own, environment=environment)
         environment = environment or places.get(definition.target, "")
         target = find_row(Target.objects.all(), definition.target, environment, "target")
         existing = target and _beside(target).filter(name=definition.name, archived=False).first()
         if not definition.targets:
             return save_experiment(text, by=by, instance=existing, environment=environment)
-        document = {key: value for key, value in definition.to_document().items() if key != "targets"}
+        document = replace(definition, targets=(), objectives=objectives.Objectives()).to_document()
         return save_experiment(document, by=by, instance=existing, source=text, environment=environment)
 
 

@@ -231,7 +231,11 @@ def _abort(condition: Any) -> str:
 
 def expectations(experiment: Experiment) -> str:
     """What a run must show to pass: a sentence, and one for the limits of each watched service that has its own."""
-    if conditions := _conditions(experiment.expect):
+    conditions = _conditions(experiment.expect)
+    if experiment.tests_rto:
+        within = "" if experiment.expect.users_recover_within else " within the RTO"
+        conditions.insert(0, f"users recover{within} without the rollback")
+    if conditions:
         sentences = [f"Pass if {join(conditions)}."]
     elif experiment.steady_state:
         sentences = ["Pass if the service returns to steady state."]
@@ -249,6 +253,7 @@ def _conditions(expect: Expect) -> list[str]:
     times = {
         "recovery time for users": expect.users_recover_within,
         "recovery of users after rollback": expect.users_recover_after_rollback,
+        "data loss": expect.lost_for,
         "recovery time": expect.recover_within,
         "recovery after rollback": expect.recover_after_rollback,
         "time to detect": expect.detect_within,

@@ -162,10 +162,9 @@ def import_(request: HttpRequest) -> HttpResponse:
     imported = form.cleaned_data["imported"]
     editor = Editor(mode="yaml", text=imported.to_yaml() if imported else form.cleaned_data["text"])
     editor.to_form()
-    if "targets" in editor.draft.base:
-        messages.warning(
-            request, "The file's targets are left out. Experiments use the services added to chaosboard."
-        )
+    if left_out := [key for key in ("targets", "objectives") if key in editor.draft.base]:
+        why = "Experiments use the services added to chaosboard."
+        messages.warning(request, f"The file's {' and '.join(left_out)} are left out. {why}")
     if target := form.cleaned_data["target"]:
         editor.retarget(target)
     return _unsaved(request, editor, imported=imported)

@@ -17,6 +17,7 @@ from apps.reports.templatetags.figures import (
     seconds,
 )
 from apps.runs.models import Origin
+from engine.experiment.objectives import Objectives
 from engine.formats.text import shown
 from engine.judge.result import Fault, Load, Operations, PhaseFigures, Recovery, Result
 from engine.judge.result_parts.call_result import CallsUnderFault
@@ -58,6 +59,7 @@ def figures(result: Result) -> list[Figure]:
     return [
         *_verdict(result),
         *_users(result),
+        *_objectives(result),
         *_cluster(result),
         *_judged(result),
         *_evidence(result),
@@ -121,6 +123,22 @@ def _users(result: Result) -> Iterator[Figure]:
     ):
         yield Figure(f"users.{key}", name, getattr(users, key), show(getattr(users, key)))
     yield Figure("users.p99", "Latency during faults, p99", users.p99, request_tiles(result)["latency"].value)
+
+
+def _objectives(result: Result) -> Iterator[Figure]:
+    """Yields what the RPO and the RTO ask about, and the limits that the run was judged by."""
+    if result.lost_for is not None:
+        yield Figure(
+            "lost_for", "Data loss, first to last lost write", result.lost_for, seconds(result.lost_for)
+        )
+    if result.needed_rollback:
+        yield Figure("needed_rollback", "Recovery needed the rollback", True, "yes")
+    limits = result.limits or Objectives()
+    for key, name in (("rto", "Limit on the recovery time"), ("rpo", "Limit on the data loss")):
+        if (limit := getattr(limits, key)) is not None:
+            yield Figure(f"limits.{key}", name, limit, seconds(limit))
+    if (most := limits.max_lost_writes) is not None:
+        yield Figure("limits.max_lost_writes", "Limit on lost writes", most, count(most))
 
 
 def _cluster(result: Result) -> Iterator[Figure]:

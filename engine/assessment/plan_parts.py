@@ -443,7 +443,7 @@ class Plan(JsonObject):
     experiments: Annotated[
         tuple[Step, ...], "the saved experiments of that list. They run after `steps`"
     ] = ()
-    objectives: Annotated[Objectives, "that its questions are judged by"] = field(default_factory=Objectives)
+    objectives: Annotated[Objectives, "that its questions must meet"] = field(default_factory=Objectives)
 
     def __post_init__(self) -> None:
         """The plans of earlier releases have only the objective of a store."""

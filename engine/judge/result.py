@@ -375,7 +375,7 @@ class Result(JsonObject):
         float | None, "the data loss: from the first lost write to the last; 0 without one, null if unknown"
     ] = None
     limits: Annotated[
-        Objectives | None, "that it was judged by: its own, or else the objectives; null in older runs"
+        Objectives | None, "that applied to it: its own, or else the objectives; null in older runs"
     ] = None
 
     def __post_init__(self) -> None:

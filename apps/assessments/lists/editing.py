@@ -17,6 +17,7 @@ from apps.rights import By
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.errors import BadInput, Problem, Refused, suggest
+from engine.experiment import objectives
 
 KIND, CHANGED = "list of tests", Entry.Action.CHANGED  # in the audit log
 MAX_NAME = 100  # characters
@@ -93,6 +94,17 @@ def save_settings(test_list: ListOfTests, given: Mapping[str, object], by: By) -
     record(CHANGED, KIND, str(test_list), difference(before, after), by=str(by), edited=test_list)
     announce_change(test_list, by)
     return True
+
+
+@transaction.atomic
+def save_objectives(test_list: ListOfTests, given: Mapping[str, object], by: By) -> None:
+    """Changes the given objectives of the entry service. An empty value removes one. Raises BadInput."""
+    entry, limits = test_list.entry, objectives.read(given)
+    if changed := {key: limit for key, limit in limits.items() if limit != getattr(entry, key)}:
+        before = {key: getattr(entry, key) for key in changed}
+        vars(entry).update(changed)
+        entry.save(update_fields=list(changed))
+        record(CHANGED, KIND, str(test_list), difference(before, changed), by=str(by), edited=test_list)
 
 
 @transaction.atomic

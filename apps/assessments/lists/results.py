@@ -20,9 +20,11 @@ from engine.assessment import Plan
 from engine.assessment.lists import results, selection
 from engine.assessment.result import Report, ResultOfTest
 from engine.formats.json_object import Json
+from engine.judge.result import Result
 from engine.records.verdict import Verdict
 
 SEARCH = "search "  # begins the trigger of runs that change their experiment's faults
+OF_RESULT = ("faults", "limits", "outage_ended_by", "lost_for")  # the keys that a run's figures lack
 
 
 def store_assessment(assessment: Assessment, plan: Plan, report: Report) -> None:
@@ -123,7 +125,8 @@ def store_earlier_runs(test: ListedTest) -> None:
     """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
     figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
     columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes", "certainty")
-    if not (rows := list(figures.values(*columns, "is_scheduled", "run__version", "run__target_version"))):
+    of_run = ("run__version", "run__target_version", *(f"run__result__{key}" for key in OF_RESULT))
+    if not (rows := list(figures.values(*columns, "is_scheduled", *of_run))):
         return
     present = basis.Present([test.test_list.entry_id])
     version_of = cache(lambda key: ExperimentVersion.objects.defer("text").get(pk=key))
@@ -137,12 +140,19 @@ def store_earlier_runs(test: ListedTest) -> None:
             verdict=row["verdict"],
             recovery_time=_recovery_time(row),
             has_recovered=not (row["broken"] and row["recover"] is None),
+            needed_rollback=_part_of_result(row).needed_rollback,
             lost=row["lost_writes"],
+            lost_for=0.0 if row["lost_writes"] == 0 else _part_of_result(row).lost_for,
             version=row["run__target_version"],
             basis=present.of_test(test, version_of(row["run__version"]), row["at"]),
         )
         for row in rows
     )
+
+
+def _part_of_result(figures: Json) -> Result:
+    stored = {key: figures[f"run__result__{key}"] for key in OF_RESULT}
+    return Result.from_dict({key: value for key, value in stored.items() if value is not None})
 
 
 def _recovery_time(figures: Json) -> float | None:

@@ -23,7 +23,11 @@ TEXTS = {  # name: label, help, placeholder
         "How long the service must stay in steady state before it counts as recovered.",
         "5s",
     ),
-    "expect_users_recover_within": ("users recover within", "Measured from the start of a fault.", "5s"),
+    "expect_users_recover_within": (
+        "users recover within",
+        "From the start of a fault. If empty, the RTO applies.",
+        "5s",
+    ),
     "expect_users_recover_after_rollback": (
         "recovery after rollback",
         "Measured from the end of a fault.",
@@ -41,7 +45,8 @@ TEXTS = {  # name: label, help, placeholder
     "expect_availability_during_faults": LIMIT_TEXTS["availability_during_faults"],
     "expect_p99_during_faults": LIMIT_TEXTS["p99_during_faults"],
     "expect_recover_after_rollback": LIMIT_TEXTS["recover_after_rollback"],
-    "expect_lost_writes": ("lost writes", "Maximum number of lost writes. Needs a workload.", "0"),
+    "expect_lost_writes": ("lost writes", "The most that may be lost. If empty, the objectives apply.", "0"),
+    "expect_lost_for": ("data loss", "From the first lost write to the last. Replaces the RPO.", "10s"),
     "expect_faulty_node_availability": (
         "faulty nodes",
         "Availability of each node during its fault.",

@@ -33,7 +33,6 @@ from engine.experiment import DEPENDENTS, STEP_KEYS
 from engine.experiment.documents import ExperimentDocument, SteadyStateDocument
 from engine.experiment.load import LoadCommand
 from engine.experiment.parts import ALERT_LIMITS, TARGET_LIMITS, USER_LIMITS, WATCHED_LIMITS
-from engine.experiment.reader import MAX_DURATION
 from engine.experiment.sizes import MAX_ENTRIES
 from engine.faults import REGISTRY as FAULTS
 from engine.formats import units
@@ -60,7 +59,7 @@ PATHS = {
     "abort_when": "abort_when",
     **{
         f"expect_{key}": f"expect.{key}"
-        for key in (*USER_LIMITS, *WATCHED_LIMITS, "lost_writes", *TARGET_LIMITS, *ALERT_LIMITS)
+        for key in (*USER_LIMITS, *WATCHED_LIMITS, "lost_writes", "lost_for", *TARGET_LIMITS, *ALERT_LIMITS)
     },
 }
 SECTION_FIELDS = {  # a problem of a whole section is shown at its first field
@@ -236,9 +235,8 @@ class Draft:
             if takes_destination(kind) and (to := f"step-{step}-{kind}-to") not in self.values:
                 self.values[to] = self._before(step, "to") or default_destination(kind, service)
         workload, drawn = self.values.get("workload", ""), self.values.get("drawn_workload", "")
-        if _counts_lost_writes(workload) != _counts_lost_writes(drawn):
-            allowed = objectives.of_service(named(target.name, target.environment)).max_lost_writes or 0
-            self.values["expect_lost_writes"] = str(allowed) if _counts_lost_writes(workload) else ""
+        if _counts_lost_writes(drawn) and not _counts_lost_writes(workload):
+            self.values |= {"expect_lost_writes": "", "expect_lost_for": ""}
 
     def _before(self, step: str, parameter: str) -> str:
         """What was chosen for the step when it had another fault."""
@@ -462,13 +460,9 @@ def _usual_probe(target: Target) -> str:
 
 
 def _usual_outage(service: str) -> str:
-    """The limit of a new experiment: the objective of the service's application, if there is one."""
-    downtime = objectives.of_service(find_target(service)).rto if service else None
-    return (
-        units.show(min(downtime, MAX_DURATION), "duration")
-        if downtime
-        else DEFAULTS["expect_users_recover_within"]
-    )
+    """The limit of a new experiment. It has none of its own if its application has an RTO."""
+    has_rto = service and objectives.of_service(find_target(service)).rto
+    return "" if has_rto else DEFAULTS["expect_users_recover_within"]
 
 
 def _counts_lost_writes(workload: str) -> bool:

@@ -306,11 +306,11 @@ def _once(problems: Iterable[Problem]) -> Iterable[Problem]:
 
 
 def _retarget(document: ExperimentDocument, service: Target) -> ExperimentDocument:
-    """Puts `service` wherever the document names its target. Services that the file describes are left out."""
+    """Puts `service` wherever the document names its target. The file's services and objectives are left out."""
     renaming = Renaming(
         lambda name: service.name if name == document["target"] else name, lambda _, node: node
     )
-    kept = {key: part for key, part in document.items() if key != "targets"}
+    kept = {key: part for key, part in document.items() if key not in ("targets", "objectives")}
     return cast("ExperimentDocument", renaming.apply(kept) | {"target": service.label})
 
 

@@ -36,6 +36,7 @@ EXPECTATIONS = {
     "expect_p99_during_faults": "p99 during faults ",
     "expect_recover_after_rollback": "recovery after rollback ≤ ",
     "expect_lost_writes": "lost writes ≤ ",
+    "expect_lost_for": "data loss ≤ ",
     "expect_faulty_node_availability": "availability of faulty nodes ",
     "expect_crashes": "crashes ≤ ",
     "expect_new_leader_within": "new leader ≤ ",

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from django.utils.html import format_html
@@ -12,6 +12,7 @@ from apps.targets import calls
 from apps.targets.models import Target
 from engine.assessment.cluster import under_application as ways
 from engine.errors import Refused
+from engine.experiment.until import Until
 from engine.formats.json_object import Json
 from engine.formats.text import limit
 
@@ -64,19 +65,23 @@ class FailoverRecipe(Recipe):
 
     @property
     def longest(self) -> float:
-        return min(self.planned.fault.longest, self.service.environment.max_duration or math.inf)
+        needed = max(self.planned.fault.longest, self._needed_for_rto)
+        return min(needed, self.service.environment.max_duration or math.inf)
 
     @property
     def duration(self) -> float:
         return min(USUAL, self.longest)
 
     def document(self, path: str) -> Json:
-        document = super().document(path)
+        document, fault = super().document(path), self.planned.fault
+        if self.tests_rto:
+            fault = fault._replace(
+                longest=self.longest, until=replace(fault.until or Until(), recovered=True)
+            )
         return document | {
-            "faults": [self.planned.fault.entry(self.longest)],
+            "faults": [fault.entry(self.longest)],
             "workload": self.planned.workload,
             "recovery": document["recovery"] | {"timeout": f"{self.planned.store.recovery_timeout}s"},
-            "expect": document["expect"] | {"lost_writes": self.lost_writes},
         }
 
     def _check(self, row: Target) -> Json:

@@ -40,6 +40,7 @@ DEFAULTS = {"duration": "10 s", "delay": "500 ms", "slower": "2 s", "outage": "5
 STALE_READS = "register"  # the workload that finds them
 BEYOND_ALERT = 15.0  # seconds for which a fault outlasts the time to alert, so that a late alert shows
 MAX_ALERT = 3600.0  # seconds
+LONG_OUTAGE = 300.0  # seconds; a test that is sure to cause a longer one must be chosen
 JOURNEYS = "journeys"  # in place of a workload: their effects show what a worker loses
 FAILOVERS = {
     ways.CRASH: "a crash of the leader",
@@ -125,7 +126,7 @@ class StartForm(forms.Form):
     )
     duration = DurationField("Duration", 1, 3600)
     delay = DurationField("Delay", 0.001, 30)
-    allowed = forms.ChoiceField(choices=[(key, key) for key in ("none", "slower", "outage", "errors")])
+    allowed = forms.ChoiceField(choices=[(key, key) for key in ("none", "slower", "rto", "outage", "errors")])
     slower = DurationField("Longest response time", 0.001, 30)
     outage = DurationField("Longest outage", 0.1, MAX_DURATION)
     alert = DurationField("Time to alert", 0.1, MAX_ALERT)
@@ -153,10 +154,10 @@ class StartForm(forms.Form):
         if self.action == FAILOVER:
             is_planned = given.get("fault") == ways.SWITCHOVER
             self.defaults["outage"] = SWITCHOVER_OUTAGE if is_planned else FAILOVER_OUTAGE
-        if (downtime := self.objectives.rto) is not None:
-            self.defaults["outage"] = units.show(min(downtime, MAX_DURATION), "duration")
-            if downtime <= MAX_ALERT:  # the fault of an alert test lasts as long as this limit
-                self.defaults["alert"] = self.defaults["outage"]
+        rto = self.objectives.rto
+        if rto is not None and rto <= MAX_ALERT:  # the fault of an alert test lasts as long as this limit
+            self.defaults["alert"] = units.show(rto, "duration")
+        self.rto_in_words = limit(rto, "duration") if rto and self.action != ALERTS else ""
         super().__init__({**self.defaults, "fault": self._usual_fault(), **given})
         self.why_outage_lasts = ""
         if self.service:
@@ -172,7 +173,9 @@ class StartForm(forms.Form):
                 self.why_outage_lasts = outages.why_lasting(
                     self.action, self.application, self.service, self.called, self.data["nodes"]
                 )
-        self.is_impact_chosen = "allowed" in given
+        if self.data.get("allowed") == "rto" and not self.rto_in_words:  # as after choosing another service
+            self.data = {name: value for name, value in self.data.items() if name != "allowed"}
+        self.is_impact_chosen = "allowed" in self.data
         self.data = {"allowed": self._usual_impact(), **self.data}
         unused = {"slower", "outage"} - {self.data["allowed"]}
         unused |= {"workload"} if self.action != DATA else set()
@@ -205,8 +208,8 @@ class StartForm(forms.Form):
         return "pause" if self.action == ALERTS else "kill"
 
     def _usual_impact(self) -> str:
-        if self.objectives.rto is not None and self.action in (KILL, PAUSE, RESTART, CUT, STALL, DATA):
-            return "outage"
+        if (rto := self.objectives.rto) and self.action in (KILL, PAUSE, RESTART, CUT, STALL, DATA, FAILOVER):
+            return "errors" if self.why_outage_lasts and rto > LONG_OUTAGE else "rto"
         return "errors" if self.why_outage_lasts else self.action.allowed
 
     def clean(self) -> None:

@@ -19,6 +19,9 @@ from apps.experiments.start.form import JOURNEYS, STALE_READS, StartForm, worklo
 from apps.targets.models import Target
 from engine import kinds
 from engine.experiment import DEPENDENTS, templates
+from engine.experiment.objectives import RTO_MARGIN
+from engine.experiment.reader import MAX_DURATION
+from engine.experiment.until import Until
 from engine.formats import units
 from engine.formats.json_object import Json
 from engine.formats.text import shorten
@@ -41,7 +44,7 @@ class Recipe:
     service: Target
     called: Target | None
     values: Json
-    lost_writes: int = 0  # that the objectives allow
+    rto: float | None = None  # of its application, if the experiment is to test that
 
     @classmethod
     def of(cls, form: StartForm) -> "Recipe | None":
@@ -52,7 +55,7 @@ class Recipe:
                 form.service,
                 form.called,
                 form.cleaned_data,
-                form.objectives.max_lost_writes or 0,
+                form.objectives.rto if form.cleaned_data["allowed"] == "rto" else None,
             )
         return None
 
@@ -127,20 +130,34 @@ class Recipe:
             "steady_state": [self._check(row) for row in (self.service, *dependents, *beside)],
             "watch": [DEPENDENTS, *(row.name for row in beside)],
             "baseline": templates.BASELINE,
-            "faults": [{"at": "0s", "for": _time(self.duration), **self.fault()}],
+            "faults": [{"at": "0s", **self._timing(), **self.fault()}],
             "recovery": self._recovery(),
             "expect": self._limits(),
         }
         if path:
             document["journeys"] = [self._journey(path)]
-        if self.service.kind == WORKER and self.producers:
-            document["expect"] |= {"lost_writes": self.lost_writes}
         if self.has_workload:
             document["workload"] = {self._workload: {"clients": 4, "rate": "100/s"}}
-            document["expect"] |= (
-                {"linearizable": True} if self._seeks_stale_reads else {"lost_writes": self.lost_writes}
-            )
+            document["expect"] |= {"linearizable": True} if self._seeks_stale_reads else {}
         return document
+
+    @property
+    def tests_rto(self) -> bool:
+        return self.rto is not None and self.has_users
+
+    @property
+    def longest(self) -> float:
+        """The seconds that the fault lasts at most. Guard rails may leave it less than the RTO."""
+        allowed = self.service.environment.max_duration or MAX_DURATION
+        return max(self.duration, min(self._needed_for_rto, allowed))
+
+    @property
+    def _needed_for_rto(self) -> float:
+        return min(self.rto + RTO_MARGIN, MAX_DURATION) if self.rto and self.tests_rto else 0.0
+
+    def _timing(self) -> Json:
+        until = {"until": Until(self.duration, recovered=True).text()} if self.tests_rto else {}
+        return {"for": _time(self.longest), **until}
 
     def fault(self) -> Json:
         where = {"nodes": [self.values["nodes"]], **({"to": self.called.name} if self.called else {})}
@@ -176,6 +193,8 @@ class Recipe:
                 return {"impact": "unaffected"}
             case "slower":
                 return {"impact": "slower", "users_p99": f"<= {_time(self.values['slower'])}"}
+            case "rto":
+                return {}
             case "outage":
                 return {"users_recover_within": _time(self.values["outage"])}
         return {"users_recover_after_rollback": _time(AFTER_ROLLBACK)}

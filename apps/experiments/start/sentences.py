@@ -21,8 +21,18 @@ def describe(recipe: Recipe) -> Iterator[str]:
     """Yields what happens, and to which nodes."""
     if isinstance(recipe, FailoverRecipe):
         yield from recipe.sentences()
-        return
+    else:
+        yield from _describe_fault(recipe)
+    if recipe.rto and recipe.tests_rto:
+        rto, longest = limit(recipe.rto, "duration"), limit(recipe.longest, "duration")
+        yield f"The fault stays until users have recovered, or the RTO of {rto} has passed."
+        if recipe.longest < recipe.rto:
+            yield f"Guard rails end it after {longest}, so the run is inconclusive if users need longer."
+
+
+def _describe_fault(recipe: Recipe) -> Iterator[str]:
     subject, lasts = _subject(recipe), limit(recipe.values["duration"], "duration")
+    lasts = f"at least {lasts}" if recipe.tests_rto else lasts
     if recipe.has_workload:
         yield format_html("Writes test data to <b>{}</b>, reads it back and removes it.", recipe.service.name)
         if recipe.service.leader and len(recipe.service.nodes.all()) > 1:

@@ -54,12 +54,11 @@ def mark_needed_rollbacks(run: Recording, result: Result) -> Result:
         moves_leader = fault.has(FaultTrait.FAILS_OVER | FaultTrait.HANDS_OVER)
         if fault.healing_at is None or fault.started_by_rollback is False or moves_leader:
             return False
-        rollback = fault.healing_at + fault.own_wait
         # Where only some requests fail, the last ones before the rollback may succeed by chance.
         proof = run.experiment.recovery.stable / 2 if awaits_recovery(run, fault) else 0.0
-        return any(
-            start < rollback and end > max(rollback - proof, fault.injected_at) for start, end in periods
-        )
+        lasts_beyond = max(fault.healing_at + fault.own_wait - proof, fault.injected_at)
+        begins_before = fault.healing_at - proof / 2  # a later outage may come from the rollback itself
+        return any(start < begins_before and end > lasts_beyond for start, end in periods)
 
     faults = tuple(replace(fault, needed_rollback=was_needed(fault)) for fault in result.faults)
     return replace(result, faults=faults)

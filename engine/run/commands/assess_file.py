@@ -151,7 +151,11 @@ class Described:
             replaced = {journey["name"] for journey in own}
             kept = (journey for journey in service.journeys if journey.get("name") not in replaced)
             services.append(replace(service, journeys=(*own, *kept)))
-        return replace(experiment, targets=tuple(services), objectives=self.objectives)
+        return replace(
+            experiment,
+            targets=tuple(services),
+            objectives=strictest([self.objectives, experiment.objectives]),
+        )
 
     def service(self, name: str) -> Target:
         for service in self.services:

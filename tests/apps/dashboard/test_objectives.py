@@ -10,8 +10,6 @@ from django.db import connection
 from django.template.loader import render_to_string
 
 from apps.dashboard.overview import Overview
-from apps.experiments.editor_page.draft import Draft
-from apps.experiments.models import Experiment
 from apps.runs.models import Figures
 from apps.targets.models import Target
 from engine.experiment import objectives
@@ -72,18 +70,6 @@ def test_the_migration_counts_the_lost_writes_of_stored_runs(shop):
     migration = importlib.import_module("apps.runs.migrations.0017_lost_writes")
     migration.count_lost_writes(apps, SimpleNamespace(connection=connection))
     assert [Figures.objects.get(run=run).lost_writes for run in runs] == [3, None]
-
-
-def test_they_are_the_limits_of_new_experiments_on_each_service_of_the_application(shop, admin_client):
-    Target.objects.filter(name="shop").update(rto=8)
-    db, other = Target.objects.get(name="db"), factories.target("other")
-    for service, action, limit in ((db, "kill", "users_recover_within"), (db, "alerts", "alert_within")):
-        admin_client.post("/experiments/start/", {"target": service.pk, "action": action, "schedule": "yes"})
-        assert Experiment.objects.latest("pk").current.document["expect"][limit] == "8s"
-    draft = Draft.fresh(db.to_engine())
-    assert draft.values["expect_users_recover_within"] == "8s"
-    draft.aim(other.to_engine())
-    assert draft.values["expect_users_recover_within"] == "5s"
 
 
 def test_the_api_sets_keeps_and_removes_them(shop, admin_client):

@@ -192,16 +192,18 @@ def test_another_service_changes_what_is_offered(ada: Client, orders: Target) ->
 
 
 @pytest.mark.usefixtures("orders")
-def test_a_workload_asks_for_lost_writes_to_be_counted(ada: Client) -> None:
+def test_a_workload_leaves_lost_writes_to_the_objectives(ada: Client) -> None:
     fields = fields_of(ada.post(DRAW, {**drawn(ada), "workload": "set"}).content.decode())
-    assert fields["expect_lost_writes"] == "0"
+    assert (fields["expect_lost_writes"], fields["expect_lost_for"]) == ("", "")
     assert "workload-set-rate" in fields
 
 
 @pytest.mark.usefixtures("orders")
 def test_a_workload_that_cannot_tell_what_is_lost_does_not_ask_for_it(ada: Client) -> None:
     fields = fields_of(ada.post(DRAW, {**drawn(ada), "workload": "set"}).content.decode())
-    fields = fields_of(ada.post(DRAW, {**fields, "workload": "queue"}).content.decode())
+    fields = fields_of(
+        ada.post(DRAW, {**fields, "workload": "queue", "expect_lost_writes": "0"}).content.decode()
+    )
     assert fields["expect_lost_writes"] == ""
 
 

@@ -54,7 +54,7 @@ def test_a_service_is_all_that_a_start_needs_and_the_same_choices_share_an_exper
         ({}, {"users_recover_within": "5s"}),
         ({"allowed": "none", "outage": "unused"}, {"impact": "unaffected"}),
         ({"allowed": "slower", "slower": "800 ms"}, {"impact": "slower", "users_p99": "<= 800ms"}),
-        ({"action": "data"}, {"users_recover_after_rollback": "5s", "lost_writes": 0}),
+        ({"action": "data"}, {"users_recover_after_rollback": "5s"}),
         (
             {"action": "data", "workload": "register"},
             {"users_recover_after_rollback": "5s", "linearizable": True},
@@ -226,7 +226,7 @@ def test_a_power_failure_hits_all_nodes_of_a_store_and_checks_its_data(orders, e
     recipe = Recipe.of(StartForm({"action": "power", "target": str(orders.pk), "directory": entered}))
     document = recipe.document("")
     assert document["faults"][0]["power-failure"] == {"nodes": ["all"], **directory}
-    assert (list(document["workload"]), document["expect"]["lost_writes"]) == (["set"], 0)
+    assert list(document["workload"]) == ["set"]
     assert "discards all that is not synced to disk" in " ".join(describe(recipe))
 
 

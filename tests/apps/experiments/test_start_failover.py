@@ -67,7 +67,7 @@ def test_each_way_waits_for_users_within_the_timeouts_of_the_manager(shop, way, 
     until = "2s, 10 good passes, 30 writes, new leader"
     assert made["faults"] == [{"at": "0s", "for": f"{longest}s", "until": until, **fault}]
     assert (made["target"], made["watch"]) == ("orders", ["dependents"])
-    assert made["expect"] == {"users_recover_within": limit, "lost_writes": 0}
+    assert made["expect"] == {"users_recover_within": limit}
     assert {"rate": "20/s", "connect": "application"}.items() <= made["workload"]["set"].items()
 
 

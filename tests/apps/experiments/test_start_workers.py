@@ -51,7 +51,6 @@ def test_a_fault_behind_the_queue_runs_the_journeys_that_fill_it(ada, voting, ac
 
     assert performed(document, voting[target]) == ["vote"]
     assert "workload" not in document
-    assert (document["expect"].get("lost_writes") == 0) is (target == "worker")
     assert document["recovery"]["redelivery"] == "30s"
 
 

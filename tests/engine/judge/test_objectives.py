@@ -95,6 +95,11 @@ def test_a_recovery_that_needed_the_rollback_does_not_meet_the_rto(
     assert why(result).startswith(reason)
 
 
+def test_an_outage_that_begins_with_the_rollback_did_not_need_it(tmp_path: Path) -> None:
+    result = judged(tmp_path, between(9.9, 12), faults=UNTIL_RECOVERED, objectives={"rto": "60s"})
+    assert (result.verdict, result.needed_rollback) == ("held", False)
+
+
 def test_a_short_fault_passes_within_the_rto_but_is_marked(tmp_path: Path) -> None:
     result = judged(tmp_path, between(5, 10), objectives={"rto": "60s"})
     assert (result.verdict, [fault.needed_rollback for fault in result.faults]) == ("held", [True, False])
