@@ -9,15 +9,19 @@ from typing import NamedTuple
 
 from django.utils import timezone
 
+from apps.accounts.visibility import everything
 from apps.applications.lookup import Application
 from apps.assessments import queries
-from apps.assessments.lists import basis, proposals, running, states
+from apps.assessments.lists import basis, period, proposals, running, states
 from apps.assessments.lists.models import ListedResult, ListedTest, shown_name
+from apps.assessments.lists.period.parts import EXCEEDED, MET, NOT_SET, OPEN
 from apps.assessments.lists.states import StateOfTest, Tally, Version
 from apps.assessments.models import Assessment
 from apps.dashboard.overview.key_figures import Tile
+from apps.dashboard.overview.objectives import limit_in_words
 from apps.runs.models import Run
 from apps.schedules import permitted
+from apps.targets.applications import objectives
 from engine.assessment.commands import estimates
 from engine.assessment.lists import selection
 from engine.formats.text import count, join, recovery_time
@@ -25,6 +29,7 @@ from engine.records.verdict import Verdict
 
 BARS: dict[str, str] = {Verdict.HELD: "up", Verdict.VIOLATED: "down", Verdict.UNKNOWN: "part"}
 WHOLE = "The whole application"  # the group of the tests that are about all services
+LIMITS = {"rto": "RTO", "rpo": "RPO", "max_lost_writes": "max lost writes"}
 MAX_TIMED = 5  # runs of the list that are searched for its duration
 MAX_NAMED = 3  # services in the reason for new proposals
 
@@ -88,7 +93,7 @@ def recovery_in_words(result: ListedResult) -> str:
 
 def lost_in_words(result: ListedResult) -> str:
     if result.lost is None:
-        return "Not checked"
+        return "Can't tell" if result.written else "Not checked"
     if not result.written:
         return count(result.lost, "write") if result.lost else "None"
     return f"{f'{result.lost:,}' if result.lost else 'None'} of {count(result.written, 'write')}"
@@ -208,12 +213,19 @@ class Content:
     def tiles(self) -> list[Tile]:
         tally = self.tally
         tone = tally.pill if tally.pill in ("ok", "bad") else ""
-        decided = [each for each in self.listed if each.result]
+        decided, (rto, *of_data) = [each for each in self.listed if each.result], self.objectives
         return [
             Tile("passed", "Tests passed", f"{tally.passed:,} of {tally.total:,}", tone, tally.others),
-            Tile("recovery", "Longest recovery", *_longest_recovery(decided)),
-            Tile("data", "Lost data", *_most_lost(decided)),
+            _with_objective(Tile("recovery", "Longest recovery", *_longest_recovery(decided)), [rto]),
+            _with_objective(Tile("data", "Lost data", *_most_lost(decided)), of_data),
         ]
+
+    @cached_property
+    def objectives(self) -> list[period.StateOfObjective]:
+        """The RTO, the RPO and the limit on lost writes."""
+        with everything():  # another team's service may hold them
+            limits = objectives.of_application(self.application.entry)
+        return list(period.judge_objectives(self.listed, limits).values())
 
     @property
     def duration(self) -> str:
@@ -249,6 +261,20 @@ class Content:
     @property
     def current_run(self) -> Run | None:
         return queries.current_run(self.latest) if self.latest else None
+
+
+def _with_objective(tile: Tile, candidates: Sequence[period.StateOfObjective]) -> Tile:
+    """Shows the worst state of the objectives that are set, and puts the figure below it."""
+    if not (given := [each for each in candidates if each.state != NOT_SET]):
+        return tile
+    worst = min(given, key=lambda each: (EXCEEDED, OPEN, MET).index(each.state))
+    limits = ", ".join(f"{LIMITS[each.key]} {limit_in_words(each)}" for each in given)
+    name = "Recovery time" if worst.key == "rto" else "Data loss"
+    undecided = (
+        f"not shown by {count(len(worst.open_in), 'test')}" if worst.state == OPEN and worst.open_in else ""
+    )
+    note = " · ".join(filter(None, (tile.value, undecided or tile.note)))
+    return Tile(tile.key, f"{name} ({limits})", worst.word, "" if worst.state == OPEN else worst.pill, note)
 
 
 def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:

@@ -9,7 +9,7 @@ from django.urls import reverse
 from django.utils import timezone
 
 from apps.accounts.visibility import Place, VisibleManager, rows
-from apps.applications.recovery.periods import Period
+from apps.hours.periods import Period
 from apps.reports.models import Link
 from apps.targets.models import Target
 

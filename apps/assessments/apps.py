@@ -1,5 +1,4 @@
 from django.apps import AppConfig
-from django.db.models.signals import post_save
 
 
 class AssessmentsConfig(AppConfig):
@@ -9,9 +8,9 @@ class AssessmentsConfig(AppConfig):
 
     def ready(self) -> None:
         from apps.assessments import course, finding_list, keeping, services
-        from apps.assessments.lists import history, joining, results, run_details
+        from apps.assessments.lists import history, joining, results, run_details, scoring
         from apps.assessments.steps import experiments
-        from apps.audit.models import Entry
+        from apps.audit.log import ON_ENTRY
         from apps.deletions import ON_UNDO
         from apps.experiments.as_tests import ADD_TO_LIST
         from apps.experiments.services import AROUND_DELETION, ON_SAVE
@@ -32,7 +31,7 @@ class AssessmentsConfig(AppConfig):
         ON_UNDO.append(joining.follow_undo)
         ADD_TO_LIST.append(joining.add_to_list)
         ON_CORRECTION.append(course.follow_correction)
-        CORRECTIONS.append(finding_list.corrected)
+        CORRECTIONS.extend([finding_list.corrected, scoring.follow_states])
         NEEDED.extend([keeping.needed_runs, run_details.needed_runs])
-        post_save.connect(history.follow_audit_log, sender=Entry)
+        ON_ENTRY.append(history.follow_audit_log)
         BEFORE_DELETION.append(keeping.end_with_service)

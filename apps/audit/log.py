@@ -3,7 +3,7 @@
 import json
 import logging
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import datetime
 from functools import cache, partial
 from logging.handlers import SysLogHandler
@@ -23,6 +23,7 @@ Changes = dict[str, list[Any]]  # for each changed value: before, after
 HIDDEN = secrets.HIDDEN
 LOGIN_IN_ADDRESS = re.compile(r"(?<=://)[^/@\s]+(?=@)")
 MAX_SYSLOG = 8000  # bytes of a message; many receivers cut longer ones
+ON_ENTRY: list[Callable[[Entry], None]] = []  # other apps add what follows from a change
 
 
 def record(
@@ -56,6 +57,8 @@ def record(
     if at:
         entry.at = at
     entry.save()
+    for follow in ON_ENTRY:
+        follow(entry)
     if settings.CHAOSBOARD_SYSLOG:
         transaction.on_commit(partial(send, entry), robust=True)
 

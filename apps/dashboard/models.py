@@ -72,6 +72,23 @@ class Snapshot(models.Model):
         return f"snapshot of service {self.pk}"
 
 
+class PastScore(models.Model):
+    """The score of a service from `since` until its next row."""
+
+    target = models.ForeignKey("targets.Target", models.CASCADE, related_name="+", db_index=False)
+    since = models.DateTimeField()
+    score = models.PositiveSmallIntegerField(null=True)
+    tested_at = models.DateTimeField(null=True)
+
+    objects = VisibleManager()
+
+    class Meta:
+        indexes = [models.Index(fields=["target", "since"], name="scores_by_service")]
+
+    def __str__(self) -> str:
+        return f"score of service {self.target_id} since {self.since:%Y-%m-%d %H:%M}"
+
+
 class OverviewShare(Link):
     """A link to the Overview. It shows the services that its maker may share at the time of reading."""
 
@@ -80,6 +97,8 @@ class OverviewShare(Link):
 
     user = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE, related_name="+")
     period = models.PositiveSmallIntegerField(choices=Period)
+    first_day = models.DateField(null=True, help_text="with `last_day`, in place of `period`")
+    last_day = models.DateField(null=True)
 
     class Meta:
         ordering = ["-id"]

@@ -1,7 +1,6 @@
 from celery import shared_task
 from django.utils import timezone
 
-from apps.assessments.lists import history
 from apps.dashboard.models import KEPT, Setup, Snapshot
 from apps.targets.models import Target
 
@@ -21,9 +20,11 @@ def sweep() -> None:
 
 @shared_task(name="dashboard.snapshot")  # type: ignore[untyped-decorator]  # Celery has no types
 def snapshot() -> None:
-    """Also gives the lists of an earlier release their first version."""
+    """Also keeps the scores for past periods, and gives the lists of an earlier release their first version."""
+    from apps.assessments.lists import history
+    from apps.dashboard.overview import past_scores, snapshots
+
     history.store_changes()
     if Target.objects.count() >= Snapshot.MIN_SERVICES:
-        from apps.dashboard.overview import snapshots
-
         snapshots.take()
+    past_scores.store_changes()

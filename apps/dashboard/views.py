@@ -13,15 +13,20 @@ from apps.dashboard import overview, parts
 from apps.dashboard._setup_views import AddressForm
 from apps.dashboard.models import Period
 from apps.dashboard.search import search as find
+from apps.hours.periods import quick_choices
 from apps.targets.models import Target
-from engine.errors import Refused
+from engine.errors import BadInput, Refused
 
 OVERVIEW_PARTS = ("incidents", "figures", "changed", "services", "findings", "activity")
 
 
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
-    period = overview.period_of(request.GET)
+    try:
+        chosen = overview.of_query(request.GET)
+    except BadInput as error:
+        chosen = overview.Overview()
+        messages.error(request, f"Period not changed: {error.problems[0].message}")
     links = overview.sharing.links_of(request.user).filter(revoked_at=None, ends_at__gt=Now())
     load_roles([link.user for link in links])
     demo_states = set(Target.objects.order_by().values_list("demo", flat=True).distinct())
@@ -31,10 +36,11 @@ def home(request: HttpRequest) -> HttpResponse:
         "has_only_demo": all(demo_states),
         # Rendering these here keeps the stack shallow: see `engine.runtime.garbage.on_large_stack`.
         "parts": {name: parts.for_new_page(name + query) for name in OVERVIEW_PARTS if any_service},
-        "period": period,
+        "chosen": chosen,
+        "quick_choices": quick_choices(),
         "periods": Period.choices,
         "shares": [(link, request.build_absolute_uri(link.get_absolute_url())) for link in links],
-        "create": f"{reverse('share_overview')}?period={period}",
+        "create": f"{reverse('share_overview')}?{chosen.query}",
         "form": SimpleLazyObject(AddressForm),  # only an empty dashboard shows it
     }
     return render(request, "dashboard/home.html", context)

@@ -7,7 +7,8 @@ Points are earned by what ran, was judged, and is not too long ago; nothing else
 - 20 for data: no acknowledged write lost and no check of a history violated;
 - 20 for breadth: which of the areas it can be hurt in (processes, network, …) were tried.
 
-What is older than a week fades: a result is worth half after five weeks, a quarter after nine. Where the
+What is older than a week fades: a result is worth half after five weeks, a quarter after nine. The result
+of an Outdated test counts as one that is at least 30 days old. Where the
 newest look at the data found it broken, the score is at most 50, however much else is well.
 """
 
@@ -37,6 +38,11 @@ class Trial:
     recovered_in: float | None = None
     promised: str = ""
     finding: int | None = None  # while it is not closed, no other run makes up for this one
+    is_outdated: bool = False  # the state of its test
+
+    @property
+    def worth(self) -> float:
+        return worth(max(self.age, HALF) if self.is_outdated else self.age)
 
 
 @dataclass(frozen=True)
@@ -99,7 +105,7 @@ def score(trials: Iterable[Trial], area: Callable[[str], str], possible: Collect
         return Score(None, parts, {})
     whole = sum(part.points for part in parts)
     capped = told_of_data is not None and told_of_data.data is False and whole > BROKEN_DATA
-    value = sum(worth(t.age) for t in newest.values()) / len(newest)
+    value = sum(t.worth for t in newest.values()) / len(newest)
     return Score(min(round(whole), BROKEN_DATA if capped else 100), parts, newest, capped, value)
 
 
@@ -115,19 +121,19 @@ def _newest(trials: list[Trial]) -> dict[str, Trial]:
     return dict(sorted(newest.items()))
 
 
-def _part(name: str, most: int, results: list[tuple[bool, float]], basis: str, untold: str) -> Part:
-    """`results`: whether each is good, and its age."""
+def _part(name: str, most: int, results: list[tuple[bool, Trial]], basis: str, untold: str) -> Part:
+    """`results` says of each trial whether it is good."""
     if not results:
         return Part(name, 0.0, most, untold)
-    earned = sum(worth(age) for good, age in results if good) / len(results)
-    return Part(name, most * earned, most, basis, max(age for _, age in results))
+    earned = sum(trial.worth for good, trial in results if good) / len(results)
+    return Part(name, most * earned, most, basis, max(trial.age for _, trial in results))
 
 
 def _promises(newest: dict[str, Trial]) -> Part:
     broken = [fault for fault, trial in newest.items() if not trial.held]
     basis = f"{len(newest) - len(broken)} of {len(newest)} faults passed"
     basis += f"; failed: {', '.join(broken)}" if broken else ""
-    results = [(trial.held, trial.age) for trial in newest.values()]
+    results = [(trial.held, trial) for trial in newest.values()]
     return _part("Expectations met", PROMISES, results, basis, "Not tested")
 
 
@@ -136,7 +142,7 @@ def _recovery(newest: dict[str, Trial]) -> Part:
     late = [fault for fault, trial in known.items() if not trial.recovers]
     basis = f"{len(known) - len(late)} of {len(known)} faults within the limit"
     basis += f"; too slow: {', '.join(late)}" if late else ""
-    results = [(bool(trial.recovers), trial.age) for trial in known.values()]
+    results = [(bool(trial.recovers), trial) for trial in known.values()]
     return _part("Recovery time", RECOVERY, results, basis, "Not measured")
 
 
@@ -144,7 +150,7 @@ def _data(trial: Trial | None) -> Part:
     if trial is None:
         return Part("Data integrity", 0.0, DATA, "No workload ran during a fault")
     basis = f"{'No data lost' if trial.data else 'Data lost or corrupt'}{f' in run {trial.run}' if trial.run else ''}"
-    return _part("Data integrity", DATA, [(bool(trial.data), trial.age)], basis, "")
+    return _part("Data integrity", DATA, [(bool(trial.data), trial)], basis, "")
 
 
 def _listed(areas: Collection[str]) -> str:
@@ -153,14 +159,13 @@ def _listed(areas: Collection[str]) -> str:
 
 
 def _breadth(newest: dict[str, Trial], area: Callable[[str], str], possible: Collection[str]) -> Part:
-    tried: dict[str, float] = {}
-    for fault, trial in newest.items():
-        tried[area(fault)] = min(trial.age, tried.get(area(fault), trial.age))
+    worst_first = sorted(newest.items(), key=lambda pair: (pair[1].worth, -pair[1].age))
+    tried = {area(fault): trial for fault, trial in worst_first}  # the best trial of each area
     areas = sorted({*possible, *tried})
     if not tried:
         return Part("Fault coverage", 0.0, BREADTH, "Not tested")
     missing = [name for name in areas if name not in tried]
     basis = f"{len(tried)} of {len(areas)} areas: {_listed(tried)}"
     basis += f". Still to test: {_listed(missing)}" if missing else ""
-    points = BREADTH * sum(map(worth, tried.values())) / len(areas)
-    return Part("Fault coverage", points, BREADTH, basis, max(tried.values()))
+    points = BREADTH * sum(trial.worth for trial in tried.values()) / len(areas)
+    return Part("Fault coverage", points, BREADTH, basis, max(trial.age for trial in tried.values()))

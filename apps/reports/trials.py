@@ -27,7 +27,7 @@ AREAS = {  # by the capability that a fault needs
 JUDGED = Figures.objects.filter(verdict__in=("held", "violated"), shared=False)
 COLUMNS = ("target", "run", "at", "verdict", "recover", "evidence")
 Trials = dict[int, list[Trial]]  # by the key of the service
-CORRECTIONS: list[Callable[[Trials], Trials]] = []  # findings add theirs
+CORRECTIONS: list[Callable[[Trials], Trials]] = []  # findings and lists of tests add theirs
 
 
 def scores(targets: Iterable[Any]) -> dict[int, Score]:

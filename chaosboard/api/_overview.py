@@ -1,6 +1,7 @@
 """The Overview as JSON and as PDF, and the links that show it to people without a login."""
 
-from datetime import datetime
+from dataclasses import replace
+from datetime import date, datetime
 from typing import Any
 
 from django.http import HttpRequest
@@ -39,8 +40,21 @@ class Overview(Schema):
     upcoming: list[overview.UpcomingRun]
 
 
+class Chosen(Schema):
+    period: Period = Period.WEEK
+    first: str = Field(
+        "", alias="from", description="the first day, such as 2026-10-01. It replaces `period`"
+    )
+    last: str = Field("", alias="to", description="the last day; by default today")
+
+    def to_overview(self) -> overview.Overview:
+        return overview.of_period(self.period, self.first, self.last)
+
+
 class OverviewLink(Link):
     period: int
+    first_day: date | None
+    last_day: date | None
 
 
 class OverviewLinks(Listed):
@@ -48,14 +62,14 @@ class OverviewLinks(Listed):
 
 
 @router.get("", response=Overview, summary="Show what is down, what changed and what to fix first")
-def show(request: HttpRequest, period: Period = Period.WEEK, q: str = "", page: int = 1) -> Any:
+def show(request: HttpRequest, chosen: Query[Chosen], q: str = "", page: int = 1) -> Any:
     """`q` and `page` select applications."""
-    return overview.Overview(period, q=q, page=str(page))
+    return replace(chosen.to_overview(), q=q, page=str(page))
 
 
 @router.get("/report/{form}", summary="Export the Overview: pdf")
-def export(request: HttpRequest, form: str, period: Period = Period.WEEK, zone: str = "UTC") -> Any:
-    return sharing.download(overview.Overview(period), form, sharing.time_zone(zone))
+def export(request: HttpRequest, form: str, chosen: Query[Chosen], zone: str = "UTC") -> Any:
+    return sharing.download(chosen.to_overview(), form, sharing.time_zone(zone))
 
 
 @router.get("/shares", response=OverviewLinks, summary="List your shared links of the Overview")
@@ -64,8 +78,8 @@ def shares(request: HttpRequest, asked: Query[Page]) -> Any:
 
 
 @router.post("/shares", response={201: OverviewLink}, summary="Share the Overview", openapi_extra=DAYS)
-def share(request: HttpRequest, period: Period = Period.WEEK) -> Any:
-    return Status(201, sharing.share(request.user, period, body(request).get("days", "")))
+def share(request: HttpRequest, chosen: Query[Chosen]) -> Any:
+    return Status(201, sharing.share(request.user, chosen.to_overview(), body(request).get("days", "")))
 
 
 @router.delete("/shares/{int:pk}", response=OverviewLink, summary="Revoke a shared link of the Overview")

@@ -110,10 +110,19 @@ class ScheduleOfList(Schema):
     enabled: bool
 
 
+class ObjectiveInfo(Schema):
+    key: str = Field(description="rto, rpo or max_lost_writes")
+    limit: float | None = Field(description="in seconds, or a number of writes")
+    state: str = Field(description="met, exceeded, open or not-set")
+    exceeded_in: list[int] = Field(description="the ids of the tests that are Failed on it")
+    open_in: list[int] = Field(description="the ids of those that keep it open")
+
+
 class Application(ApplicationSummary):
     version: int = Field(description="of its name and settings")
     settings: dict[str, bool | str]
     confirmation: str = Field(description="what its environment requires: typed, approval or nothing")
+    objectives: list[ObjectiveInfo]
     tests: list[ListedTestInfo]
     proposals: list[Proposal]
     needs_proposals: bool = Field(description="whether the map has changed since the last `propose`")
@@ -163,6 +172,7 @@ def _describe(pk: int, version: str = "") -> Json:
             "version": versions.version_of(test_list),
             "settings": {name: getattr(test_list.options, name) for name in SETTINGS},
             "confirmation": application.entry.environment.confirmation,
+            "objectives": content.objectives,
             "tests": [_with_state(row) for _, rows in content.groups for row in rows],
             "proposals": [
                 _describe_test(test) | {"offer": value, "is_declined": test.state == ListedTest.State.REMOVED}

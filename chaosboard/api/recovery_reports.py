@@ -9,8 +9,8 @@ from ninja import Field, Query, Router, Schema, Status
 
 from apps.applications.models import RecoveryShare, SignedReport
 from apps.applications.recovery import files, services
-from apps.applications.recovery.periods import read_period
 from apps.applications.recovery.report import Report
+from apps.hours.periods import read_period
 from apps.reports.services import take_back
 from apps.targets.models import Target
 from chaosboard.api.answers import body, request_schema

@@ -18,10 +18,10 @@ from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.accounts.visibility import VisibleManager, way_to_team
 from apps.applications.models import RecoveryShare, SignedReport
-from apps.applications.recovery.periods import read_period
 from apps.applications.recovery.report import Report
 from apps.experiments.models import Experiment, ExperimentVersion, SavedTemplate
 from apps.histories.models import History
+from apps.hours.periods import read_period
 from apps.journeys.models import Journey
 from apps.monitors.models import Heartbeat, Incident, PlannedMaintenance
 from apps.notifications.models import Route

@@ -13,7 +13,6 @@ from apps.accounts import services as accounts
 from apps.accounts import teams
 from apps.accounts.roles import Role
 from apps.applications.recovery import services as recovery
-from apps.applications.recovery.periods import quick_choices
 from apps.applications.recovery.report import Report
 from apps.assessments import finding_list, findings
 from apps.assessments.models import Finding
@@ -21,6 +20,7 @@ from apps.audit.origin import acting
 from apps.dashboard.models import OverviewShare, Period, Setup
 from apps.experiments.services import save_experiment
 from apps.histories import services as histories
+from apps.hours.periods import quick_choices
 from apps.journeys import services as journeys
 from apps.monitors import heartbeats
 from apps.monitors.maintenance import plans

@@ -11,8 +11,8 @@ from django.utils import timezone
 
 from apps.applications.models import SignedReport
 from apps.applications.recovery.content import chart, records, summary, tables
-from apps.applications.recovery.periods import Period, local
 from apps.assessments.lists.period import Figures, figures_of
+from apps.hours.periods import Period, local
 from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.formats.json_object import Json

@@ -10,8 +10,9 @@ from django.views.decorators.http import require_GET, require_POST, require_safe
 from apps import paging
 from apps.accounts.visibility import all_that_is_seen, editable
 from apps.applications.models import RecoveryShare, SignedReport
-from apps.applications.recovery import files, periods, services
+from apps.applications.recovery import files, services
 from apps.applications.recovery.report import Report
+from apps.hours import periods
 from apps.links import add_privacy_headers
 from apps.reports.services import take_back
 from apps.reports.views import throttled

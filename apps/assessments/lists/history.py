@@ -48,8 +48,8 @@ class Names(NamedTuple):
     services: dict[int, str]
 
 
-def follow_audit_log(instance: Entry, **_: object) -> None:
-    if instance.kind in KINDS:
+def follow_audit_log(entry: Entry) -> None:
+    if entry.kind in KINDS:
         note_change()
 
 

@@ -14,7 +14,8 @@ from apps.assessments.lists.models import ListedResult, ListedTest, ListOfTests
 from apps.assessments.models import Assessment, Repeat
 from apps.experiments.models import ExperimentVersion
 from apps.runs.models import Figures, Run
-from apps.runs.results import result_of
+from apps.runs.results import backfill_certainty, result_of
+from apps.runs.scoring.certainty import Certainty, certainty
 from apps.targets.hidden import as_team_of
 from engine.assessment import Plan
 from engine.assessment.lists import results, selection
@@ -100,7 +101,13 @@ def store_run(run_id: int) -> None:
         run = Run.objects.select_related("version").get(pk=run_id)
         if run.trigger.startswith(SEARCH) or run.started_at is None:
             return
-        values = _columns(results.of_run(run.name, str(run.pk), result_of(run))) | {"at": _began(run)}
+        result = result_of(run)
+        measured = _columns(results.of_run(run.name, str(run.pk), result))
+        effects = (effect.acknowledged for journey in result.journeys for effect in journey.effects)
+        measured["written"] = measured["written"] or max(
+            effects, default=0
+        )  # also where they may still be queued
+        values = _without_doubts(measured, certainty(run, result, measured["lost"])) | {"at": _began(run)}
         present = basis.Present({test.test_list.entry_id for test in tests})
         is_repeat = Repeat.objects.filter(Q(run=run) | Q(approval__run=run), number__gt=1).exists()
         for test in tests:
@@ -124,6 +131,7 @@ def _headline(run: Run, test_list: ListOfTests) -> str:
 def store_earlier_runs(test: ListedTest) -> None:
     """Gives a new test the results of its experiment's runs. Their figures are read, which lack the written count."""
     figures = Figures.objects.filter(experiment=test.experiment_id).exclude(run__trigger__startswith=SEARCH)
+    computed = backfill_certainty(list(figures.filter(certainty__isnull=True).values_list("run", flat=True)))
     columns = ("run", "at", "verdict", "recover", "broken", "availability", "lost_writes", "certainty")
     of_run = ("run__version", "run__target_version", *(f"run__result__{key}" for key in OF_RESULT))
     if not (rows := list(figures.values(*columns, "is_scheduled", *of_run))):
@@ -137,12 +145,7 @@ def store_earlier_runs(test: ListedTest) -> None:
             run_number=row["run"],
             is_scheduled=row["is_scheduled"],
             at=row["at"],
-            verdict=row["verdict"],
-            recovery_time=_recovery_time(row),
-            has_recovered=not (row["broken"] and row["recover"] is None),
-            needed_rollback=_part_of_result(row).needed_rollback,
-            lost=row["lost_writes"],
-            lost_for=0.0 if row["lost_writes"] == 0 else _part_of_result(row).lost_for,
+            **_without_doubts(_columns_of_figures(row), row["certainty"] or computed.get(row["run"])),
             version=row["run__target_version"],
             basis=present.of_test(test, version_of(row["run__version"]), row["at"]),
         )
@@ -150,16 +153,28 @@ def store_earlier_runs(test: ListedTest) -> None:
     )
 
 
-def _part_of_result(figures: Json) -> Result:
+def _columns_of_figures(figures: Json) -> Json:
     stored = {key: figures[f"run__result__{key}"] for key in OF_RESULT}
-    return Result.from_dict({key: value for key, value in stored.items() if value is not None})
+    result = Result.from_dict({key: value for key, value in stored.items() if value is not None})
+    seconds = figures["recover"] if figures["broken"] else 0.0
+    return {
+        "verdict": figures["verdict"],
+        "recovery_time": None if figures["availability"] is None else seconds,
+        "has_recovered": seconds is not None,
+        "needed_rollback": result.needed_rollback,
+        "lost": figures["lost_writes"],
+        "lost_for": 0.0 if figures["lost_writes"] == 0 else result.lost_for,
+    }
 
 
-def _recovery_time(figures: Json) -> float | None:
-    if figures["availability"] is None or (figures["certainty"] or {}).get("may_miss_downtime"):
-        return None
-    seconds: float | None = figures["recover"] if figures["broken"] else 0.0
-    return seconds
+def _without_doubts(columns: Json, known: Certainty | None) -> Json:
+    """A figure that may be too low is unknown, unless it shows why the run has failed."""
+    has_failed, certain = columns["verdict"] == Verdict.VIOLATED, dict(columns)
+    if known and known["may_miss_downtime"] and not (has_failed and known["least_downtime"]):
+        certain |= {"recovery_time": None, "has_recovered": True}
+    if known and known["may_miss_writes"] and not (has_failed and known["least_writes"]):
+        certain |= {"lost": None, "lost_for": None}
+    return certain
 
 
 def _columns(result: ResultOfTest) -> Json:

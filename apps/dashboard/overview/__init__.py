@@ -3,7 +3,8 @@
 from apps.dashboard.overview import health, sharing, snapshots, views
 from apps.dashboard.overview.applications import ApplicationRow
 from apps.dashboard.overview.changes import ChangeRow
-from apps.dashboard.overview.content import IncidentRow, Overview, UpcomingRun, of_page, period_of
+from apps.dashboard.overview.choice import of_page, of_period, of_query
+from apps.dashboard.overview.content import IncidentRow, Overview, UpcomingRun
 from apps.dashboard.overview.defects import DefectRow
 from apps.dashboard.overview.key_figures import KeyFigures
 from apps.dashboard.overview.objectives import ObjectiveRow
@@ -19,7 +20,8 @@ __all__ = [
     "UpcomingRun",
     "health",
     "of_page",
-    "period_of",
+    "of_period",
+    "of_query",
     "sharing",
     "snapshots",
     "views",

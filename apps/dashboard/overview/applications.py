@@ -12,6 +12,7 @@ from apps.accounts.visibility import once
 from apps.assessments.lists import states
 from apps.dashboard.attention import failing_under_test
 from apps.dashboard.overview import health
+from apps.dashboard.overview.past_scores import PastScores
 from apps.dashboard.overview.services import Service
 from apps.dashboard.overview.snapshots import ServiceScore, Snapshots
 from apps.monitors.uptime import bars_in_words
@@ -124,7 +125,13 @@ class Table:
         total = self.service_scores[service.pk].score
         return math.inf if total is None else total
 
-    def rows(self, shown: Sequence[Application], snapshots: Snapshots, now: datetime) -> list[ApplicationRow]:
+    def rows(
+        self,
+        shown: Sequence[Application],
+        snapshots: Snapshots | PastScores,
+        at_end: Mapping[int, states.ApplicationAtMoment],
+        now: datetime,
+    ) -> list[ApplicationRow]:
         services = {service.pk: service for one in shown for service in self._members(one)}
         strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
         own = {
@@ -133,7 +140,6 @@ class Table:
         }
         weakest = [min(self._members(one), key=self._score) for one in shown]
         earlier = snapshots.earlier_scores({service.pk for service in weakest})
-        tests = states.of_applications(one.entry for one in shown)
         rows = []
         for one, service in zip(shown, weakest, strict=True):
             ordered = sorted(
@@ -142,7 +148,9 @@ class Table:
             score = own[service.pk].score
             scores = [] if score is None else [*earlier.get(service.pk, ()), score]
             members = [replace(own[s.pk], label=one.labels[s.pk]) for s in ordered]
-            rows.append(_summed(own[one.entry], one.label, members, scores, states.tally(tests[one.entry])))
+            rows.append(
+                _summed(own[one.entry], one.label, members, scores, states.tally(at_end[one.entry].tests))
+            )
         return rows
 
     def _row(self, service: Service, strip: list[str], status: tuple[str, bool]) -> ServiceRow:

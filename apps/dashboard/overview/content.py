@@ -5,16 +5,17 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from functools import cached_property
 from typing import Generic, TypeVar
+from urllib.parse import urlencode
 
 from django.core.paginator import Paginator
 from django.db.models import Max
-from django.http import QueryDict
 from django.urls import reverse
 from django.utils import timezone
 
 from apps import paging
-from apps.accounts.visibility import once
 from apps.assessments import finding_list
+from apps.assessments.lists import states
+from apps.assessments.lists.period.findings import defects_open_at
 from apps.dashboard import attention
 from apps.dashboard.models import Period
 from apps.dashboard.overview.applications import ApplicationRow, Table
@@ -29,12 +30,15 @@ from apps.dashboard.overview.changes import (
 from apps.dashboard.overview.defects import DefectRow, describe
 from apps.dashboard.overview.key_figures import KeyFigures, Tile, of_runs, tiles
 from apps.dashboard.overview.objectives import ObjectiveRow, objective_rows
+from apps.dashboard.overview.past_scores import PastScores
 from apps.dashboard.overview.services import Service, status_line, visible_services
 from apps.dashboard.overview.snapshots import ServiceScore, Snapshots
+from apps.hours import periods
 from apps.monitors import story
 from apps.runs import changes as _changes
 from apps.schedules.models import Schedule
 from apps.schedules.upcoming import next_starts
+from apps.targets.applications import Application, objectives
 from apps.targets.models import Target
 from engine.assessment import kinds
 from engine.formats.text import count
@@ -77,10 +81,30 @@ class Overview:
     has_all_changes: bool = True
     q: str = ""  # with `page`, selects the applications
     page: str = ""
+    days: periods.Period | None = None  # in place of `period`; see `choice`
 
     @property
     def start(self) -> datetime:
-        return self.end - timedelta(days=self.period)
+        return self.days.start if self.days else self.end - timedelta(days=self.period)
+
+    @property
+    def is_past(self) -> bool:
+        return self.days is not None and self.days.end <= self.end
+
+    @property
+    def label(self) -> str:
+        return str(self.days or self.period.label)
+
+    @property
+    def parameters(self) -> dict[str, str]:
+        """Those that choose its period in an address."""
+        if self.days:
+            return {"from": str(self.days.first), "to": str(self.days.last)}
+        return {"period": str(self.period)}
+
+    @property
+    def query(self) -> str:
+        return urlencode(self.parameters)
 
     @cached_property
     def services(self) -> dict[int, Service]:
@@ -91,13 +115,18 @@ class Overview:
         return Snapshots(set(self.services))
 
     @cached_property
+    def _scores(self) -> Snapshots | PastScores:
+        return PastScores(set(self.services), self.end) if self.is_past else self._snapshots
+
+    @cached_property
     def _service_scores(self) -> dict[int, ServiceScore]:
-        return self._snapshots.service_scores()
+        return self._scores.service_scores()
 
     @cached_property
     def _open_defects(self) -> list[tuple[int, bool]]:
         """The service of each, and whether it is critical. The tested service stands in for one of another team."""
-        habits = finding_list.open_defects().order_by().annotate(habit=finding_list.habit()).values("habit")
+        defects = defects_open_at(self.end) if self.is_past else finding_list.open_defects()
+        habits = defects.order_by().annotate(habit=finding_list.habit()).values("habit")
         rows = habits.annotate(worst=Max("harm")).values_list("service", "target", "worst", "habit")
         return [
             (service if service in self.services else tested, kinds.severity(harm) == kinds.CRITICAL)
@@ -133,7 +162,8 @@ class Overview:
     def figures(self) -> KeyFigures:
         new = {event.habit for event in self._events if event.kind != "fixed"}
         fixed = {event.habit for event in self._events if event.kind == "fixed"}
-        uptime, incidents = story.period(self.start, self.end, self._snapshots.times(self.period, self.end))
+        known = None if self.days else self._snapshots.times(self.period, self.end)
+        uptime, incidents = story.period(self.start, self.end, known)
         return KeyFigures(
             open_defects=len(self._open_defects),
             critical_defects=sum(is_critical for _, is_critical in self._open_defects),
@@ -142,7 +172,9 @@ class Overview:
             tested_services=self._tested,
             uptime=uptime,
             incidents=incidents,
-            open_incidents=sum(not summary.incident.doubt for summary in self._open_incidents),
+            open_incidents=0
+            if self.is_past
+            else sum(not summary.incident.doubt for summary in self._open_incidents),
             **of_runs(self.start, self.end),
         )
 
@@ -152,7 +184,7 @@ class Overview:
 
     @property
     def tiles(self) -> list[Tile]:
-        return tiles(self.figures, self.period)
+        return tiles(self.figures, None if self.days else self.period)
 
     @cached_property
     def changes(self) -> Excerpt[ChangeRow]:
@@ -162,7 +194,7 @@ class Overview:
 
     @property
     def all_changes_url(self) -> str:
-        return "" if self.has_all_changes else f"{reverse('home')}?period={self.period}&changes=all"
+        return "" if self.has_all_changes else f"{reverse('home')}?{self.query}&changes=all"
 
     @property
     def changed_urls(self) -> set[str]:
@@ -180,24 +212,34 @@ class Overview:
         )
 
     @cached_property
+    def _ranked(self) -> list[Application]:
+        return self._table.ranked()
+
+    @cached_property
+    def _at_end(self) -> dict[int, states.ApplicationAtMoment]:
+        """The applications that have a row, and those that may have had objectives."""
+        limited = objectives.stored().keys()
+        wanted = (one for one in self._ranked if self.is_past or not limited.isdisjoint(one.labels))
+        return states.at_moment({one.entry for one in (*self.listing.rows, *wanted)}, self.end)
+
+    @cached_property
     def listing(self) -> paging.Listing:
-        q, found = paging.search_text(self.q), self._table.ranked()
+        q, found = paging.search_text(self.q), self._ranked
         if q:
             matching = paging.matching(Target.objects.all(), q, "name", "kind", "environment__name")
             keys = set(matching.values_list("pk", flat=True))
             found = [one for one in found if one.matches(q) or not keys.isdisjoint(one.labels)]
-        return paging.Listing(
-            Paginator(found, PAGE_SIZE).get_page(self.page), q, {"period": str(self.period)}
-        )
+        return paging.Listing(Paginator(found, PAGE_SIZE).get_page(self.page), q, self.parameters)
 
     @cached_property
     def applications(self) -> Excerpt[ApplicationRow]:
-        rows = self._table.rows(self.listing.rows, self._snapshots, timezone.now())
+        rows = self._table.rows(self.listing.rows, self._scores, self._at_end, timezone.now())
         return Excerpt(rows, self.listing.total - self.listing.page.end_index())
 
     @cached_property
     def objectives(self) -> list[ObjectiveRow]:
-        return objective_rows(self.services)
+        named = sorted((one.label, one.entry) for one in self._ranked if one.entry in self._at_end)
+        return [row for label, entry in named for row in objective_rows(label, self._at_end[entry])]
 
     @cached_property
     def fix_first(self) -> list[DefectRow]:
@@ -240,18 +282,3 @@ class Overview:
         figures = self.figures
         runs = f"{figures.passed:,} of {count(figures.runs, 'run')} passed" if figures.runs else "No runs"
         return f"{runs}, {count(figures.open_defects, 'open defect')}" if figures.open_defects else runs
-
-
-def period_of(asked: QueryDict) -> Period:
-    return next((period for period in Period if str(period) == asked.get("period")), Period.WEEK)
-
-
-def of_page(asked: QueryDict) -> dict[str, Overview]:
-    """Returns the context of the page's live parts. Those of one request share what they read."""
-    overview = Overview(
-        period_of(asked),
-        has_all_changes=asked.get("changes") == "all",
-        q=asked.get("q", ""),
-        page=asked.get("page", ""),
-    )
-    return {"overview": once((Overview, asked.urlencode()), lambda: overview)}

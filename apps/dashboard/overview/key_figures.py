@@ -2,25 +2,23 @@
 
 from dataclasses import dataclass
 from datetime import datetime
-from statistics import median
 from typing import Any, NamedTuple
 
-from django.db.models import Count, Q, QuerySet
-
+from apps.assessments.lists.period import recoveries_of, results_between, totals_of
 from apps.assessments.models import Assessment
 from apps.dashboard.models import Period
 from apps.monitors.uptime import FAIR_DAY, GOOD_DAY
-from apps.runs.models import Figures
-from apps.targets.models import Target
 from engine.formats.text import capitalize, count, recovery_time, seconds, share
 
-CONCLUSIVE = Q(verdict__in=("held", "violated"))
 BEFORE = {Period.DAY: "the day before", Period.WEEK: "the week before", Period.MONTH: "the month before"}
 
 
 @dataclass(frozen=True)
 class KeyFigures:
-    """The runs of assessments are not counted. Recovery times are medians of the runs in which users had an outage."""
+    """`runs` are those of the applications' tests, without the `repeats` of *Verify fix* that did not fail.
+
+    Recovery times are medians of the runs in which users had an outage.
+    """
 
     open_defects: int
     critical_defects: int
@@ -33,6 +31,7 @@ class KeyFigures:
     passed: int
     failed: int
     scheduled: int
+    repeats: int
     assessments: int
     measured: int
     not_recovered: int
@@ -50,30 +49,23 @@ class Tile(NamedTuple):
 
 
 def of_runs(start: datetime, end: datetime) -> dict[str, Any]:
-    # The index begins with the service, so the query names them for administrators too.
-    visible = Figures._base_manager.filter(target__in=Target.objects.all())
-    runs = visible.filter(at__gte=start, at__lt=end)
-    counts: dict[str, Any] = runs.aggregate(
-        runs=Count("*"),
-        passed=Count("verdict", filter=Q(verdict="held")),
-        failed=Count("verdict", filter=Q(verdict="violated")),
-        scheduled=Count("verdict", filter=Q(is_scheduled=True)),
-        measured=Count("availability", filter=CONCLUSIVE),
-        not_recovered=Count("verdict", filter=Q(recover=None) & Q(broken=True) & CONCLUSIVE),
-    )
-    counts["assessments"] = Assessment.objects.filter(finished_at__range=(start, end)).count()
-    before = _median_recovery(visible.filter(at__gte=start - (end - start), at__lt=start))
-    return counts | {"recovery_time": _median_recovery(runs), "recovery_time_before": before}
+    results = results_between(start, end)
+    totals, recoveries = totals_of(results), recoveries_of(results)
+    return {
+        "recovery_time": recoveries.median,
+        "recovery_time_before": recoveries_of(results_between(start - (end - start), start)).median,
+        "runs": totals.runs,
+        "passed": totals.passed,
+        "failed": totals.failed,
+        "scheduled": totals.scheduled,
+        "repeats": totals.repeats,
+        "assessments": Assessment.objects.filter(finished_at__range=(start, end)).count(),
+        "measured": recoveries.measured,
+        "not_recovered": recoveries.not_recovered,
+    }
 
 
-def _median_recovery(runs: QuerySet[Any]) -> float | None:
-    times: list[float] = list(
-        runs.filter(CONCLUSIVE, recover__isnull=False).values_list("recover", flat=True)
-    )
-    return median(times) if times else None
-
-
-def tiles(figures: KeyFigures, period: Period) -> list[Tile]:
+def tiles(figures: KeyFigures, period: Period | None) -> list[Tile]:
     return [
         Tile("defects", "Open defects", *_defects(figures)),
         Tile("recovery", "Median recovery time", *_recovery(figures, period)),
@@ -94,11 +86,11 @@ def _defects(f: KeyFigures) -> tuple[str, str, str]:
     return f"{f.open_defects:,}", tone, note or f"in {count(f.tested_services, 'tested service')}"
 
 
-def _recovery(f: KeyFigures, period: Period) -> tuple[str, str, str]:
+def _recovery(f: KeyFigures, period: Period | None) -> tuple[str, str, str]:
     """A longer median gets no color, since other experiments may have run. Changes says what got worse."""
     value = capitalize(recovery_time(f.recovery_time, broken=f.not_recovered > 0, measured=f.measured > 0))
     before = f.recovery_time_before
-    note = f"{'none measured' if before is None else seconds(before)} {BEFORE[period]}"
+    note = f"{'none measured' if before is None else seconds(before)} {BEFORE[period] if period else 'in the period before'}"
     if f.not_recovered:
         return value, "warn", f"{count(f.not_recovered, 'run')} did not recover · {note}"
     return value, "unknown" if f.recovery_time is None else "", note
@@ -106,7 +98,7 @@ def _recovery(f: KeyFigures, period: Period) -> tuple[str, str, str]:
 
 def _runs(f: KeyFigures) -> tuple[str, str, str]:
     counts = _listed(failed=f.failed, inconclusive=f.runs - f.passed - f.failed, scheduled=f.scheduled)
-    left_out = f"{count(f.assessments, 'assessment')} not counted" if f.assessments else ""
+    left_out = f"{count(f.repeats, 'repeat')} of Verify fix not counted" if f.repeats else ""
     note = " · ".join(filter(None, (counts, left_out))) or "in this period"
     return (f"{f.passed:,} of {f.runs:,}", "", note) if f.runs else ("No runs", "unknown", note)
 

@@ -16,8 +16,9 @@ from apps.targets.fields import Fields, Table
 OF_A_SERVICE = "id name label kind status is_down health health_text defects tested_at score url"
 TABLE: Table = {
     Overview: Fields(
-        "period start end is_public has_all_changes q page services incidents status tiles changes all_changes_url "
-        "changed_urls comparison listing applications objectives fix_first nothing_to_fix upcoming headline",
+        "period label query is_past start end is_public has_all_changes q page services incidents status tiles "
+        "changes all_changes_url changed_urls comparison listing applications objectives fix_first nothing_to_fix "
+        "upcoming headline",
         signed_in="figures needs",
     ),
     Listing: Fields("q total searchable", signed_in="page given rows previous next"),

@@ -1,5 +1,6 @@
 """The Overview as a file, and the links that show it without a login."""
 
+from dataclasses import replace
 from datetime import UTC, tzinfo
 from typing import Any
 from zoneinfo import ZoneInfo
@@ -9,6 +10,7 @@ from django.http import Http404, HttpResponse
 from django.utils import timezone
 
 from apps.dashboard.models import OverviewShare
+from apps.dashboard.overview.choice import of_period
 from apps.dashboard.overview.content import Overview
 from apps.reports.files import pdf
 from apps.reports.services import expiry
@@ -20,11 +22,20 @@ def links_of(user: Any) -> QuerySet[OverviewShare]:
     return links if user.is_superuser else links.filter(user=user)
 
 
-def share(user: Any, period: int, days: object) -> OverviewShare:
+def share(user: Any, overview: Overview, days: object) -> OverviewShare:
     """Makes a link that expires after `days`. Raises BadInput."""
     return OverviewShare.objects.create(
-        user=user, made_by=user.get_username(), period=period, ends_at=expiry(days)
+        user=user,
+        made_by=user.get_username(),
+        period=overview.period,
+        first_day=overview.days and overview.days.first,
+        last_day=overview.days and overview.days.last,
+        ends_at=expiry(days),
     )
+
+
+def overview_of(link: OverviewShare) -> Overview:
+    return replace(of_period(link.period, link.first_day, link.last_day), is_public=True)
 
 
 def time_zone(name: str) -> tzinfo:

@@ -9,20 +9,24 @@ from django.urls import reverse
 from django.views.decorators.http import require_GET, require_POST
 
 from apps.accounts.visibility import seeing
-from apps.dashboard.models import OverviewShare, Period
+from apps.dashboard.models import OverviewShare
 from apps.dashboard.overview import sharing
-from apps.dashboard.overview.content import Overview, period_of
+from apps.dashboard.overview.choice import of_query
+from apps.dashboard.overview.content import Overview
 from apps.dashboard.overview.listed import public_view
 from apps.links import add_privacy_headers
 from apps.reports.services import take_back
 from apps.reports.views import throttled
 from apps.targets.models import Target
-from engine.errors import EngineError
+from engine.errors import BadInput, EngineError
 
 
 @require_GET
 def export(request: HttpRequest, form: str) -> HttpResponse:
-    return _file(request, Overview(period_of(request.GET)), form)
+    try:
+        return _file(request, of_query(request.GET), form)
+    except BadInput as error:
+        return render(request, "error.html", {"status": 400, "message": str(error)}, status=400)
 
 
 def _zone(request: HttpRequest) -> tzinfo:
@@ -38,12 +42,11 @@ def _file(request: HttpRequest, overview: Overview, form: str) -> HttpResponse:
 
 @require_POST
 def share(request: HttpRequest) -> HttpResponse:
-    period = period_of(request.GET)
     try:
-        sharing.share(request.user, period, request.POST.get("days", ""))
+        sharing.share(request.user, of_query(request.GET), request.POST.get("days", ""))
     except EngineError as error:
         messages.error(request, str(error))
-    return redirect(f"{reverse('home')}?period={period}#share")
+    return redirect(f"{reverse('home')}?{request.GET.urlencode()}#share")
 
 
 @require_POST
@@ -51,7 +54,7 @@ def revoke(request: HttpRequest, pk: int) -> HttpResponse:
     link = get_object_or_404(sharing.links_of(request.user), pk=pk)
     take_back(link, request.user.get_username())
     messages.success(request, "Link revoked.")
-    return redirect(f"{reverse('home')}?period={link.period}#share")
+    return redirect(f"{reverse('home')}?{sharing.overview_of(link).query}#share")
 
 
 @login_not_required
@@ -60,7 +63,7 @@ def shared(request: HttpRequest, token: str, form: str = "") -> HttpResponse:
     link = OverviewShare.find(token)
     if link is None:
         raise Http404
-    overview = public_view(Overview(Period(link.period), is_public=True))
+    overview = public_view(sharing.overview_of(link))
 
     def answer() -> HttpResponse:
         if form:

@@ -5,8 +5,8 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from apps.applications import lookup
 from apps.applications.recovery.files import FILES
-from apps.applications.recovery.periods import read_period
 from apps.applications.recovery.report import Report
+from apps.hours.periods import read_period
 from engine.errors import EngineError
 
 

@@ -124,7 +124,7 @@ def state_of_objective(key, limit, tests):
     said = [
         (state, latest and meets(latest, key, limit))
         for state, latest in tests.values()
-        if not latest or meets(latest, key, limit) is not None
+        if not latest or measured(latest, key) is not None
     ]
     if ("failed", False) in said:
         return "exceeded"

@@ -16,13 +16,13 @@ from django.utils import timezone
 from apps.accounts import teams
 from apps.accounts.roles import Role
 from apps.applications.models import RecoveryShare, SignedReport
-from apps.applications.recovery.periods import Period, quarter_of
 from apps.assessments import services
 from apps.assessments.lists import running
 from apps.assessments.models import Finding
 from apps.audit.models import Entry
 from apps.experiments.models import Experiment
 from apps.experiments.services import delete_experiment
+from apps.hours.periods import Period, quarter_of
 from apps.runs import retention
 from apps.runs.models import Run
 from apps.targets.models import Target

@@ -71,6 +71,7 @@ def test_each_figure_of_a_generated_year_equals_that_of_its_diary(shop, seed):
     ends = [365, *dice.sample(range(2, 365), PERIODS)]
     for first, last in [(0, 365), *((dice.randrange(end), end) for end in ends)]:
         start, end = (year.START + timedelta(days=day) for day in (first, last))
-        found, expected = describe(figures_of(shop, start, end)), from_diary.figures(diary, start, end)
+        figures, expected = figures_of(shop, start, end), from_diary.figures(diary, start, end)
+        found, reasons = describe(figures), [test.why_outdated for test in figures.tests]
         for part in expected:
-            assert found[part] == expected[part], f"{part} from {start:%d %b} to {end:%d %b}"
+            assert found[part] == expected[part], f"{part} from {start:%d %b} to {end:%d %b}, {reasons}"

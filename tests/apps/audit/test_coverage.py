@@ -42,7 +42,7 @@ NOT_WATCHED = {  # the reason, and the models for which it holds
     "chaosboard measures or computes it.": """
         assessments.Source dashboard.Snapshot monitors.Bucket monitors.Certificate monitors.Incident
         monitors.IncidentSeries monitors.NodeBucket monitors.RoleChange monitors.Watch runs.Event runs.Figures
-        runs.Outcome assessments.ListedResult assessments.VersionOfList""",
+        runs.Outcome assessments.ListedResult assessments.VersionOfList dashboard.PastScore""",
     "It tracks chaosboard's own work.": """
         assessments.Attempt assessments.Repeat assessments.UnreadRun monitors.Watcher notifications.Closing
         notifications.Delivery notifications.Notice schedules.KeptSkip schedules.Slot weekly.Delivery""",

@@ -11,7 +11,10 @@ from dataclasses import replace
 from random import Random
 
 import pytest
+from django.utils import timezone
 
+from apps.assessments.lists.models import ListedResult
+from apps.assessments.lists.results import store_run
 from apps.dashboard.overview import Overview
 from apps.targets.models import Target
 from engine import ROOT
@@ -27,6 +30,7 @@ from tests.apps.dashboard.test_objectives import ran
 from tests.apps.dashboard.test_overview import nothing_kept, shop
 from tests.support.records.degraded import degraded
 from tests.support.rows import factories
+from tests.support.rows.stored_lists import fill_lists
 
 __all__ = ["nothing_kept", "shop"]
 pytestmark = pytest.mark.slow
@@ -63,9 +67,12 @@ def record_of(folder, result):
 
 def objectives_after(experiment, result, is_met):
     columns = {"verdict": result.verdict.value, "ending": result.ending, "impact": result.impact}
-    run = factories.run(experiment, state="done", result=result.to_dict(), **columns)
+    run = factories.run(
+        experiment, state="done", result=result.to_dict(), started_at=timezone.now(), **columns
+    )
+    store_run(run.pk)
     names = {row.objective for row in Overview().objectives if row.is_met is is_met}
-    run.delete()
+    ListedResult.objects.filter(run=run).delete()
     return names
 
 
@@ -82,6 +89,7 @@ def test_a_failed_run_never_improves(scene, limits, recordings, shop, tmp_path):
     Target.objects.filter(name="shop").update(rto=2, max_lost_writes=0)
     ran("cache", 1, impact="unaffected", lost=0)
     experiment = factories.experiment(shop)
+    fill_lists()
     exceeded = objectives_after(experiment, whole, is_met=False)
 
     for seed in SEEDS:
@@ -89,8 +97,7 @@ def test_a_failed_run_never_improves(scene, limits, recordings, shop, tmp_path):
         assert result.verdict != "held", (seed, losses)
         later = record_of(source, result)
         assert [each.key for each in findings if not why_not_cleared(later, each)] == [], (seed, losses)
-        if result.faults:  # a run that ended before its fault leaves the objectives to the other runs
-            assert objectives_after(experiment, result, is_met=True) & exceeded == set(), (seed, losses)
+        assert objectives_after(experiment, result, is_met=True) & exceeded == set(), (seed, losses)
 
 
 @pytest.mark.parametrize("name", ["two-journeys", "charged-no-order"])

@@ -1,67 +1,95 @@
 """The objectives of an application: on the Overview, and as the limits of new experiments."""
 
 import importlib
-from datetime import UTC, datetime
+from datetime import timedelta
 from types import SimpleNamespace
 
 import pytest
 from django.apps import apps
 from django.db import connection
+from django.template.defaultfilters import date
 from django.template.loader import render_to_string
+from django.utils import timezone
 
+from apps.assessments.lists import joining
+from apps.assessments.lists.models import ListedResult
+from apps.assessments.lists.results import store_run
 from apps.dashboard.overview import Overview
 from apps.runs.models import Figures
-from apps.targets.models import Target
+from apps.targets.models import Node, Target
 from engine.experiment import objectives
 from tests.apps.dashboard.test_overview import nothing_kept, shop, words
 from tests.support.rows import factories
+from tests.support.rows.stored_lists import fill_lists
 
 __all__ = ["nothing_kept", "shop"]
 pytestmark = pytest.mark.django_db
 
 
+RTO, RPO, WRITES = "Recovery time (RTO)", "Data loss (RPO)", "Lost writes"
+
+
 def ran(service, day, took=None, lost=None, verdict="held", impact="down", **parts):
+    """Runs the service's experiment so many days after the Overview's month began."""
     recovery = {"broken": impact != "unaffected", "time_to_recover_from_injected": took, "availability": 0.5}
     operations = None if lost is None else {"acknowledged": 100, "lost": lost}
-    experiment = factories.experiment(Target.objects.get(name=service), name=f"on day {day}", **parts)
-    began = datetime(2026, 3, day, 12, tzinfo=UTC)
-    result = {"recovery": recovery, "operations": operations}
-    return factories.run(
-        experiment, state="done", verdict=verdict, impact=impact, started_at=began, result=result
-    )
+    target = Target.objects.get(name=service)
+    experiment = target.experiments.first() or factories.experiment(target, name=f"of {service}", **parts)
+    result = {"recovery": recovery, "operations": operations, "lost_for": lost and lost * 2.0}
+    return stored(experiment, day, "finished", verdict, impact, result)
+
+
+def stored(experiment, day, ending, verdict, impact, result):
+    if not experiment.tests.exists():
+        joining.catch_up()
+    said = {"ending": ending, "verdict": verdict, "impact": impact}
+    run = factories.run(experiment, state="done", started_at=date_of(day), result=result | said, **said)
+    store_run(run.pk)
+    return run
+
+
+def date_of(day):
+    return timezone.now() - timedelta(days=25 - day)
 
 
 def rows():
-    return [
-        (row.objective, row.limit, row.worst, row.is_met, row.at and row.at.day)
-        for row in Overview().objectives
-    ]
+    return {row.objective: (row.worst, row.is_met) for row in Overview().objectives}
 
 
 @pytest.mark.slow
-def test_each_objective_stands_beside_the_worst_value_and_its_date(shop, admin_client):
+def test_an_objective_follows_the_latest_result_of_each_test(shop, admin_client):
     assert "Objectives" not in words(admin_client)
-    Target.objects.filter(name="shop").update(rto=30)
+    Target.objects.filter(name="shop").update(rto=30, rpo=5)
     Target.objects.filter(name="db").update(rto=60, max_lost_writes=0)
-    assert rows() == [
-        ("Downtime", "30 s", "Not tested", None, None),
-        ("Lost writes", "0", "Not tested", None, None),
-    ]
+    Node.objects.update(addressed_at=None)
+    assert rows() == dict.fromkeys((RTO, RPO, WRITES), ("Not tested", None))
     ran("cache", 1, impact="unaffected", lost=0)
-    assert rows() == [("Downtime", "30 s", "No outage", True, 1), ("Lost writes", "0", "0 writes", True, 1)]
+    assert [is_met for _, is_met in rows().values()] == [True] * 3
     ran("db", 2, took=41.0, lost=3, verdict="violated")
-    ran("shop", 3, took=12.0)
-    ran("shop", 4, took=99.0, lost=9, verdict="unknown")
-    ran("shop", 5, took=75.0, expect={"alert_within": "60s"})
-    ran("shop", 6, took=80.0, impact="slower")
-    ran(factories.target("other").name, 7, took=500.0)
-    assert rows() == [("Downtime", "30 s", "41.0 s", False, 2), ("Lost writes", "0", "3 writes", False, 2)]
+    ran("db", 3, took=99.0, lost=9, verdict="unknown")
+    ran("shop", 4, took=75.0, expect={"alert_within": "60s"})
+    ran(factories.target("other").name, 5, took=500.0)
+    assert rows() == {RTO: ("41.0 s", False), RPO: ("6.00 s", False), WRITES: ("3 writes", False)}
     paper = render_to_string("dashboard/overview/paper.html", {"overview": Overview(), "paper": True})
-    assert "2 Mar 2026" in paper
-    assert "shop Downtime 30 s 41.0 s Exceeded 2 Mar 2026" in words(admin_client)
+    assert date(date_of(2), "j M Y") in paper
+    assert "shop Recovery time (RTO) 30 s Exceeded 41.0 s" in words(admin_client)
     assert admin_client.get("/api/v1/overview").json()["objectives"][0]["worst"] == "41.0 s"
-    ran("shop", 8, verdict="violated")
-    assert rows()[0] == ("Downtime", "30 s", "Not recovered", False, 8)
+    page = words(admin_client, f"/applications/{shop.pk}/")
+    assert "Recovery time (RTO 30 s) Exceeded" in page
+    assert "Data loss (RPO 5 s, max lost writes 0) Exceeded 3 writes" in page
+    found = admin_client.get(f"/api/v1/applications/{shop.pk}").json()["objectives"]
+    assert [(each["limit"], each["state"]) for each in found] == [
+        (30, "exceeded"),
+        (5, "exceeded"),
+        (0, "exceeded"),
+    ]
+    ran("db", 6, verdict="violated", lost=0)
+    assert (rows()[RTO], rows()[WRITES]) == (("Not recovered", False), ("0 writes", None))
+    ran("db", 7, took=12.0, lost=0)
+    assert (rows()[RTO], rows()[WRITES]) == (("12.0 s", True), ("0 writes", True))
+    assert "Recovery time (RTO 30 s) Met" in words(admin_client, f"/applications/{shop.pk}/")
+    ran("db", 8, took=45.0, lost=0)  # within a limit of its own
+    assert rows()[RTO] == ("45.0 s", None)
 
 
 def test_the_migration_counts_the_lost_writes_of_stored_runs(shop):
@@ -99,71 +127,41 @@ PAUSE = {"id": "f1", "name": "pause", "line": "", "nodes": [], "state": "clean",
 
 def stopped(experiment, ending="aborted", verdict="unknown", impact="down", **result):
     result = {"faults": [PAUSE], "duration": 9.0, "recovery": OPEN_OUTAGE, **result}
-    began = datetime(2026, 3, 9, 12, tzinfo=UTC)
-    return factories.run(
-        experiment,
-        state="done",
-        ending=ending,
-        verdict=verdict,
-        impact=impact,
-        started_at=began,
-        result=result,
-    )
+    return stored(experiment, 9, ending, verdict, impact, result)
 
 
 @pytest.fixture
 def met(shop):
     """The experiment whose only run has met both objectives."""
     Target.objects.filter(name="shop").update(rto=2, max_lost_writes=5)
-    return ran("db", 1, impact="unaffected", lost=0).version.experiment
+    Node.objects.update(addressed_at=None)
+    experiment = ran("db", 1, impact="unaffected", lost=0).version.experiment
+    assert rows() == {RTO: ("No outage", True), WRITES: ("0 writes", True)}
+    return experiment
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("ending", ["aborted", "halted", "failed"])
-def test_a_run_that_ended_early_gives_a_lower_bound(met, admin_client, ending):
-    stopped(met, ending, operations={"acknowledged": 9, "lost": 2})
-    assert [row[2:4] for row in rows()] == [("At least 6 s", False), ("At least 2 writes", None)]
-    assert "At least 2 writes Inconclusive" in words(admin_client)
-    Target.objects.filter(name="shop").update(rto=30)
-    Figures.objects.update(certainty=None)  # as an earlier release stored them
-    assert rows()[0][2:4] == ("At least 6 s", None)
-    assert not Figures.objects.filter(certainty__isnull=True).exists()
+def test_an_aborted_run_changes_no_objective(met):
+    stopped(met, operations={"acknowledged": 9, "lost": 2})
+    assert rows() == {RTO: ("No outage", True), WRITES: ("0 writes", True)}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "run",
     [
-        {"impact": "unaffected", "recovery": {}},
-        {"doubt": "this host was overloaded"},
-        {"ending": "finished"},
-        {"ending": "finished", "verdict": "held", "impact": "", "recovery": OPEN_OUTAGE | {"in_doubt": True}},
-        {"ending": "finished", "verdict": "held", "recovery": {}, "unmeasured": [{"from": 3, "to": 9}]},
+        {"impact": "", "recovery": OPEN_OUTAGE | {"in_doubt": True}},
+        {"recovery": {"availability": 1.0}, "unmeasured": [{"from": 3, "to": 9}]},
     ],
 )
-def test_a_run_that_may_have_missed_harm_leaves_the_objectives_open(met, run):
-    stopped(met, operations={"acknowledged": 9, "lost": 0}, **run)
-    assert [row[2:] for row in rows()] == [("Can't tell", None, 9)] * 2
+def test_a_pass_that_may_have_missed_harm_leaves_the_objectives_open(met, run):
+    stopped(met, "finished", "held", operations={"acknowledged": 9, "lost": 0}, **run)
+    assert list(rows().values()) == [("Can't tell", None)] * 2
 
 
-def test_a_complete_repeat_replaces_an_aborted_run_only_if_that_saw_no_harm(met):
-    calm = {"impact": "unaffected", "recovery": {}}
-    stopped(met, **calm)
-    stopped(met, "finished", "held", **calm)
-    stopped(met, faults=[], **calm)  # it injected nothing
-    assert rows()[0][2:4] == ("No outage", True)
-    stopped(met, duration=4.0)
-    stopped(met, "finished", "held", **calm)
-    assert rows()[0][2:4] == ("At least 1 s", None)
-
-
-def test_an_aborted_run_on_a_shared_store_counts_for_the_application_that_it_watched(met):
-    blog = factories.target("blog")
-    blog.depends_on.add(met.target)
-    Target.objects.filter(name="blog").update(rto=2)
-    stopped(met, services=[{"service": "shop"}])
-    downtimes = {row.application: row.worst for row in Overview().objectives if row.objective == "Downtime"}
-    assert downtimes == {"blog": "Not tested", "shop": "At least 6 s"}
+def test_a_recovery_that_needed_the_rollback_meets_no_objective(met):
+    recovery = {"broken": True, "time_to_recover_from_injected": 1.5}
+    stopped(met, "finished", "held", recovery=recovery, outage_ended_by="rollback")
+    assert rows()[RTO] == ("1.50 s", None)
 
 
 @pytest.mark.slow
@@ -187,28 +185,29 @@ def journeys(**effect):
 
 
 @pytest.mark.parametrize(
-    ("stalled", "row"),
-    [(242, ("Can't tell", None)), (230, ("At least 12 writes", False)), (0, ("242 writes", False))],
+    ("stalled", "row"), [(242, ("Can't tell", None)), (230, ("12 writes", False)), (0, ("242 writes", False))]
 )
 def test_writes_that_may_still_be_queued_are_no_loss(met, stalled, row):
     stopped(
         met, "finished", "violated", "unaffected", recovery={}, journeys=journeys(lost=242, stalled=stalled)
     )
-    assert rows()[1][2:4] == row
+    assert rows()[WRITES] == row
 
     Figures.objects.filter(verdict="violated").update(lost_writes=242)  # as an earlier release stored it
     migration = importlib.import_module("apps.runs.migrations.0021_later_looks")
     migration.forget_certainty(apps, SimpleNamespace(connection=connection))
-    assert rows()[1][2:4] == rows()[1][2:4] == row
+    fill_lists()
+    assert ListedResult.objects.first().lost == (242 - stalled or None)
 
 
 def test_late_work_counts_as_downtime(met):
     recovery = {"broken": True, "time_to_recover_from_injected": 47.0, "work": "late"}
-    stopped(met, "finished", "held", "slower", recovery=recovery)
-    assert rows()[0][2:4] == ("47.0 s", False)
+    stopped(met, "finished", "violated", "slower", recovery=recovery)
+    assert rows()[RTO] == ("47.0 s", False)
 
 
 def test_the_certain_part_of_an_outage_counts_on_an_overloaded_host(met):
     recovery = {"broken": True, "time_to_recover_from_injected": 50.0, "in_doubt": True, "at_least": 42.0}
-    stopped(met, "finished", "violated", recovery=recovery, doubt="this host was overloaded")
-    assert rows()[0][2:4] == ("At least 42 s", False)
+    doubt = "this host was overloaded"
+    stopped(met, "finished", "violated", recovery=recovery, doubt=doubt, limits={"rto": 2})
+    assert rows()[RTO] == ("42.0 s", False)

@@ -35,6 +35,7 @@ from tests.apps.dashboard.test_home import RESULT
 from tests.apps.runs.test_changes import ran
 from tests.support.rows import factories, large_board
 from tests.support.rows.stored_defects import defect
+from tests.support.rows.stored_lists import fill_lists
 
 pytestmark = pytest.mark.django_db
 DAY = timedelta(days=1)
@@ -61,6 +62,7 @@ def words(client, address="/"):
 
 
 def tiles(**options):
+    fill_lists()
     return {tile.key: (tile.value, tile.note) for tile in Overview(**options).tiles}
 
 
@@ -222,6 +224,8 @@ def test_the_number_of_queries_does_not_grow(admin_client, monkeypatch, threshol
     def queries(services):
         large_board.fill(services, 5 * services, live=1, minutes=2, hours=2)
         large_board.add_trouble()
+        Target.objects.update(rto=30)
+        fill_lists()
         tasks.snapshot()
         for client in (admin_client, client_of(large_board.member())):
             client.get("/")
@@ -249,6 +253,7 @@ def owner(shop):
         Schedule.objects.create(experiment=experiment, cron="0 3 * * *")
         defect(service, location="private.py:14", dependency="vault")
     defect(vault, "crash", tested=shop)
+    fill_lists()
     user = factories.user("lead", None)
     teams.set_role(user, Role.OWNER, blue)
     return user

@@ -17,6 +17,7 @@ from apps.targets.models import Target
 from engine.judge.result import Result
 from tests.apps.journeys.application import ORDER, TOKEN, Application, add_service
 from tests.support.rows import factories
+from tests.support.rows.stored_lists import fill_lists
 
 pytestmark = [pytest.mark.systems, pytest.mark.django_db(transaction=True)]
 
@@ -29,6 +30,7 @@ def run(application: Application) -> Run:
     shop.depends_on.add(db)
     services.save(ORDER | {"rate": "10/s"}, shop, "ada")
     queued = factories.run(factories.experiment(db, recovery={"timeout": "60s", "stable": "2s"}))
+    fill_lists()
     events = queued.directory / "events.jsonl"
 
     def holds(ref: str) -> bool:

@@ -9,6 +9,7 @@ from apps.weekly.models import Delivery, Subscription
 from tests.apps.runs.test_changes import ran
 from tests.support.rows import factories
 from tests.support.rows.stored_defects import defect
+from tests.support.rows.stored_lists import fill_lists
 from tests.support.servers.mail_server import sink
 
 pytestmark = pytest.mark.django_db
@@ -126,6 +127,7 @@ def test_a_mail_arrives_with_text_and_with_html_that_loads_nothing(
     subscription: Subscription, settings
 ) -> None:
     ran(factories.experiment(), 0, started_at=MONDAY - timedelta(days=1), verdict="unknown")
+    fill_lists()
     settings.EMAIL_BACKEND = "django.core.mail.backends.smtp.EmailBackend"
     with sink() as server:
         settings.EMAIL_HOST, settings.EMAIL_PORT = "127.0.0.1", server.port

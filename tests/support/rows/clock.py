@@ -32,9 +32,14 @@ class Clock:
                 callback()
 
 
+class _AnyTime(type):
+    def __instancecheck__(cls, value: object) -> bool:
+        return isinstance(value, datetime)
+
+
 @contextmanager
 def moved_clock(now: datetime) -> Iterator[Clock]:
     """Replaces what `timezone.now` reads, since the defaults of fields hold that function itself."""
     clock = Clock(now)
-    with patch("django.utils.timezone.datetime", wraps=datetime, now=clock.read):
+    with patch("django.utils.timezone.datetime", _AnyTime("datetime", (), {"now": clock.read})):
         yield clock

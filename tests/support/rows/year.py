@@ -18,6 +18,7 @@ from apps.assessments.lists.models import ListedTest
 from apps.assessments.models import Finding
 from apps.experiments.models import Experiment
 from apps.experiments.services import delete_experiment, save_experiment
+from apps.journeys.models import Journey
 from apps.monitors.models import Incident
 from apps.runs import retention
 from apps.runs.controls.approvals import ApprovalNeeded
@@ -25,7 +26,7 @@ from apps.runs.models import Run
 from apps.runs.services import approve, request_run
 from apps.schedules import services as schedules
 from apps.schedules.models import Freeze
-from apps.targets.models import Environment, Target
+from apps.targets.models import Environment, Node, Target
 from apps.targets.services import save_target
 from engine.judge.result import Result
 from tests.support.rows import factories, stored_assessments
@@ -51,6 +52,8 @@ class Year:
 
 def generate(entry: Target, seed: int = 0, steps: int = 40) -> Year:
     """Lives through `START` to `END`. Besides its `steps` random runs, fixes and regressions, each year has every change."""
+    Node.objects.update(addressed_at=START)
+    Journey.objects.update(reset_at=START)
     with moved_clock(START) as clock:
         team = Team(entry, clock, Random(seed))
         for moment, act in team.plan_year(steps):
@@ -234,7 +237,8 @@ class Team:
         """Of the runs of one assessment, the last one with the fault gives the question its result."""
         fails, has_fault = QUESTION in self.broken, bool(run.version.document.get("faults"))
         result = stored_assessments.result_of(run, stored_assessments.HARD if fails else {})
-        stored_assessments.end(run, replace(result, clean=True))
+        faults = tuple(replace(fault, needed_rollback=fails) for fault in result.faults)
+        stored_assessments.end(run, replace(result, clean=True, faults=faults))
         if has_fault:
             self.diary = [
                 note for note in self.diary if (note["at"], note.get("test")) != (self.now, QUESTION)
@@ -295,6 +299,7 @@ def _result(
             "faults": [FAULT],
             "recovery": {"broken": True, "availability": 0.8, "time_to_recover_from_injected": recovery},
             "operations": None if lost is None else operations,
+            "lost_for": lost_for,
             "expectations": [
                 {"name": limit, "verdict": verdict, "headline": headline, "expected": "a limit"}
             ],

@@ -6,9 +6,9 @@ from datetime import datetime
 from math import ceil
 
 from apps.applications.recovery.content import words
-from apps.applications.recovery.periods import DAY, Period, local, midnight_before
 from apps.assessments.lists.period import Figures, RunOfTest
 from apps.axis import nice
+from apps.hours.periods import DAY, Period, local, midnight_before
 from engine.formats.json_object import Json
 from engine.formats.text import count, shown
 from engine.records.verdict import Verdict

@@ -5,7 +5,6 @@ from dataclasses import asdict
 
 from apps.applications.recovery.content import words
 from apps.applications.recovery.content.tables import TAKEN_OFF
-from apps.applications.recovery.periods import Period
 from apps.assessments.lists.period import (
     Figures,
     FiguresOfTest,
@@ -15,6 +14,7 @@ from apps.assessments.lists.period import (
     RunOfTest,
     StateOfObjective,
 )
+from apps.hours.periods import Period
 from engine.formats.json_object import Json
 from engine.formats.text import capitalize, shown
 from engine.records.verdict import Verdict

@@ -10,12 +10,12 @@ from apps.applications.recovery.content.words import (
     limit_in_words,
     list_in_words,
 )
-from apps.applications.recovery.periods import Period
 from apps.assessments.lists import states
 from apps.assessments.lists.period import Figures, StateOfObjective
 from apps.assessments.lists.period.findings import ACCEPTED, FIXED, OPEN
 from apps.assessments.lists.period.parts import EXCEEDED, MET, NOT_SET
 from apps.dashboard.overview.key_figures import Tile
+from apps.hours.periods import Period
 from engine.formats.text import count, seconds, uncapitalize
 
 

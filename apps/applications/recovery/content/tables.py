@@ -9,10 +9,10 @@ from django.urls import reverse
 
 from apps.applications.recovery.content import words
 from apps.applications.recovery.content.words import NOTHING, day_and_run, day_in_words
-from apps.applications.recovery.periods import Period
 from apps.assessments.lists import states
 from apps.assessments.lists.period import Figures, FiguresOfTest, FindingInPeriod, FormerTest, RunOfTest
 from apps.assessments.lists.period.findings import ACCEPTED, FIXED
+from apps.hours.periods import Period
 from apps.reports.templatetags.figures import pill
 from engine.formats.text import capitalize, count, seconds, shown, uncapitalize
 from engine.records.verdict import Verdict

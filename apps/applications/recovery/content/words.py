@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from datetime import datetime
 
-from apps.applications.recovery.periods import Period, local
 from apps.assessments.lists.period import RunOfTest
+from apps.hours.periods import Period, local
 from engine.formats import text
 from engine.formats.text import count
 from engine.records.verdict import Verdict

@@ -15,10 +15,10 @@ from apps.assessments.lists.period.parts import (
     StateOfObjective,
     Totals,
 )
-from apps.assessments.lists.period.runs import results_between, totals_of
+from apps.assessments.lists.period.runs import recoveries_of, results_between, totals_of
 
 __all__ = [
     "ChangeOfObjectives", "Figures", "FiguresOfTest", "FindingInPeriod", "FormerTest", "NotCovered", "RealIncident",
-    "RunOfTest", "SkippedRun", "StateOfObjective", "Totals", "figures_of", "judge_objectives", "results_between",
-    "totals_of",
+    "RunOfTest", "SkippedRun", "StateOfObjective", "Totals", "figures_of", "judge_objectives", "recoveries_of",
+    "results_between", "totals_of",
 ]  # fmt: skip

@@ -5,7 +5,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from datetime import datetime
 
-from django.db.models import Q
+from django.db.models import OuterRef, Q, QuerySet, Subquery
 
 from apps.assessments import veiled
 from apps.assessments.lists.period.parts import FindingInPeriod
@@ -32,6 +32,13 @@ def findings_between(services: Collection[int], start: datetime, end: datetime) 
     for event in events.order_by("at", "pk"):
         histories[event.finding_id].append(event)
     return [_describe(row, histories[row.pk]) for row in rows if _belongs(histories[row.pk], start)]
+
+
+def defects_open_at(moment: datetime) -> QuerySet[Finding]:
+    events = FindingEvent._base_manager.filter(finding=OuterRef("pk"), kind__in=STATE_AFTER, at__lt=moment)
+    opening = [kind for kind, state in STATE_AFTER.items() if state == OPEN]
+    rows: QuerySet[Finding] = Finding.objects.alias(last=Subquery(events.values("kind")[:1]))
+    return rows.filter(last__in=opening, is_risk=False)
 
 
 def _belongs(history: Sequence[FindingEvent], start: datetime) -> bool:

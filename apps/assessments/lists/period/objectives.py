@@ -25,11 +25,11 @@ def meets(result: ListedResult, key: str, limits: Objectives) -> bool | None:
         return None
     if key == "rpo" and limit == 0 and result.lost:  # a single lost write spans no time
         return False
-    if value is None:
+    if value is None or (key == "rto" and result.tests_alerts):
         return None
-    if value > limit:
-        return False
-    return None if key == "rto" and result.needed_rollback else True
+    if key == "rto" and result.needed_rollback:  # the outage may only show how long the fault was kept
+        return False if value > limit and result.verdict == Verdict.VIOLATED else None
+    return bool(value <= limit)
 
 
 def judge_objectives(tests: Sequence[StateOfTest], limits: Objectives) -> dict[str, StateOfObjective]:
@@ -38,7 +38,7 @@ def judge_objectives(tests: Sequence[StateOfTest], limits: Objectives) -> dict[s
 
 
 def _judge_objective(key: str, tests: Sequence[StateOfTest], limits: Objectives) -> StateOfObjective:
-    measuring = [each for each in tests if _measures(each, key, limits)]
+    measuring = [each for each in tests if _measures(each, key)]
     values = [
         (value, each.result)
         for each in measuring
@@ -61,19 +61,19 @@ def _judge_objective(key: str, tests: Sequence[StateOfTest], limits: Objectives)
     return StateOfObjective(key, limit, state, worst, at, run, exceeded, undecided, met)
 
 
-def _measures(test: StateOfTest, key: str, limits: Objectives) -> bool:
+def _measures(test: StateOfTest, key: str) -> bool:
     """A test that never ran may measure any objective.
 
-    A question whose outage the rollback ended early asks something else than how long the recovery takes.
+    A question that passes although its outage lasts until the rollback, such as *db is down*, measures no recovery.
     """
     if (result := test.result) is None:
         return True
     if key != "rto":
-        return result.lost is not None
+        return result.lost is not None or result.written > 0
     if test.test.experiment_id:
         return not result.tests_alerts
-    is_cut_short = result.needed_rollback and meets(result, key, limits) is None
-    return measured_value(result, key) is not None and not is_cut_short
+    is_expected = result.needed_rollback and result.verdict == Verdict.HELD
+    return measured_value(result, key) is not None and not is_expected
 
 
 def _state_in(test: StateOfTest, key: str, limits: Objectives) -> str:

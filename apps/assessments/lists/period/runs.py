@@ -1,6 +1,8 @@
 """Which runs belong to a period, and their totals."""
 
 from datetime import datetime
+from statistics import median
+from typing import NamedTuple
 
 from django.db.models import Count, Q, QuerySet
 
@@ -33,6 +35,24 @@ def totals_of(results: QuerySet[ListedResult]) -> Totals:
     )
 
 
+class Recoveries(NamedTuple):
+    """`median` is of the runs in which users had an outage, and `measured` counts those without one too."""
+
+    median: float | None
+    measured: int
+    not_recovered: int
+
+
+def recoveries_of(results: QuerySet[ListedResult]) -> Recoveries:
+    """Leaves out the outages that chaosboard chose to keep: those of alert tests, and of questions until their rollback."""
+    decided = results.filter(COUNTED, tests_alerts=False).exclude(verdict=Verdict.UNKNOWN).order_by()
+    decided = decided.exclude(needed_rollback=True, has_recovered=True, assessment__isnull=False)
+    measured = decided.filter(Q(recovery_time__isnull=False) | Q(has_recovered=False))
+    times: list[float | None] = list(measured.values_list("recovery_time", flat=True))
+    outages = list(filter(None, times))
+    return Recoveries(median(outages) if outages else None, len(times), times.count(None))
+
+
 def describe_run(result: ListedResult, title: str, limits: Objectives) -> RunOfTest:
     details = result.details or {}
     return RunOfTest(
@@ -52,7 +72,7 @@ def describe_run(result: ListedResult, title: str, limits: Objectives) -> RunOfT
         lost_for=result.lost_for,
         written=result.written,
         objectives=limits,
-        meets_rto=None if result.tests_alerts else meets(result, "rto", limits),
+        meets_rto=meets(result, "rto", limits),
         meets_rpo=meets(result, "rpo", limits),
         meets_max_lost_writes=meets(result, "max_lost_writes", limits),
         requested_by=details.get("requested_by"),

@@ -1,4 +1,4 @@
-"""The days that a recovery report covers. They begin and end in the dashboard's time zone."""
+"""The days that a recovery report or the Overview covers. They begin and end in the dashboard's time zone."""
 
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,0 +1,25 @@
+"""Makes resilience scores follow the states of tests, so that a score never contradicts an application's page."""
+
+from dataclasses import replace
+
+from apps.accounts.visibility import everything
+from apps.assessments.lists import states
+from apps.assessments.lists.models import ListedTest
+from apps.reports.resilience import Trial
+from apps.reports.trials import Trials
+
+
+def follow_states(trials: Trials) -> Trials:
+    """The run that makes a saved experiment Failed has failed, and the run of an Outdated test counts less."""
+    runs = {trial.run for own in trials.values() for trial in own}
+    with everything():  # a score is the same for each reader
+        tests = ListedTest.objects.listed().filter(results__run__in=runs).select_related("test_list")
+        found = states.of_tests(dict.fromkeys(tests))
+    decided = [(each, each.result.run_id) for each in found if each.result]
+    failed = {run for each, run in decided if each.state == states.FAILED and each.test.experiment_id}
+    outdated = {run for each, run in decided if each.state == states.OUTDATED}
+
+    def follow(trial: Trial) -> Trial:
+        return replace(trial, held=trial.held and trial.run not in failed, is_outdated=trial.run in outdated)
+
+    return {key: list(map(follow, own)) for key, own in trials.items()}
