@@ -3,6 +3,7 @@
 import os
 import sys
 from pathlib import Path
+from typing import Any
 
 from engine import VERSION
 from engine.runtime import crash, terminal
@@ -52,7 +53,27 @@ def main() -> int:
     os.environ["CHAOSBOARD_STATE"] = str(_state_of_board())
     from engine.__main__ import main as engine
 
-    return engine([name, *arguments], prog="chaosboard", others=OF_BOARD)
+    return engine([name, *arguments], prog="chaosboard", others=OF_BOARD, render_pdf=_render_pdf)
+
+
+def _render_pdf(*parts: Any) -> bytes:
+    """Loads the dashboard's renderer without a database, and leaves no trace of a dashboard in the state directory."""
+    from tempfile import TemporaryDirectory
+
+    import django
+
+    from chaosboard import paths
+
+    _forget_other_projects()
+    os.environ["DJANGO_SETTINGS_MODULE"] = "chaosboard.settings"
+    of_board, of_command = paths.STATE, os.environ["CHAOSBOARD_STATE"]
+    with TemporaryDirectory() as unused:
+        paths.STATE = Path(unused)  # the settings create their files there
+        django.setup()
+    paths.STATE, os.environ["CHAOSBOARD_STATE"] = of_board, of_command
+    from apps.assessments.page_parts import terminal_paper
+
+    return terminal_paper.render_pdf(*parts)
 
 
 def _of_stored_service(arguments: list[str]) -> list[str]:
@@ -71,13 +92,17 @@ def _of_stored_service(arguments: list[str]) -> list[str]:
     add_arguments(parser)
     with crash.usage_as_bad_input():
         asked, _ = parser.parse_known_args(arguments)
-    if "/" in asked.file or asked.file.lower().endswith(FILE_ENDINGS) or os.path.isfile(asked.file):
-        return []
-    if urls.is_argument(asked.file):
+    if _is_path(asked.file) or urls.is_argument(asked.file):
         return []
     if asked.state:
         os.environ["CHAOSBOARD_STATE"] = os.path.abspath(asked.state)
     return of_state.parse_known_args(arguments)[1]
+
+
+def _is_path(text: str) -> bool:
+    """ENVIRONMENT/NAME is a service, unless the present directory has a folder with the environment's name."""
+    is_in_folder = "/" in text and os.path.isdir(text.partition("/")[0] or "/")
+    return is_in_folder or text.lower().endswith(FILE_ENDINGS) or os.path.isfile(text)
 
 
 def _of_exported_experiment(arguments: list[str]) -> list[str]:
@@ -118,9 +143,13 @@ def _state_of_board() -> Path:
     return STATE
 
 
-def _board(name: str, arguments: list[str]) -> int:
+def _forget_other_projects() -> None:
     for variable in OF_OTHER_PROJECTS:
         os.environ.pop(variable, None)
+
+
+def _board(name: str, arguments: list[str]) -> int:
+    _forget_other_projects()
     from chaosboard.paths import STATE
 
     os.environ["CHAOSBOARD_STATE"] = str(STATE)

@@ -34,24 +34,29 @@ from typing import Any
 from engine import VERSION, state
 from engine.errors import BadInput, EngineError, Problem
 from engine.formats import text as words
-from engine.run.commands import assess_arguments
+from engine.run.commands import assess_arguments, kubernetes_choice
 from engine.runtime import extras
 from engine.runtime.installation import ENGINE
 from engine.runtime.terminal import help_text, init_options, kubernetes_options, ssh_option
 
 
 def main(
-    argv: Sequence[str] | None = None, *, prog: str = ENGINE, others: Mapping[str, str] | None = None
+    argv: Sequence[str] | None = None,
+    *,
+    prog: str = ENGINE,
+    others: Mapping[str, str] | None = None,
+    render_pdf: Callable[..., bytes] | None = None,
 ) -> int:
     """Runs a command, and returns its exit status.
 
     `others` maps the commands that the caller handles itself to their help, so that `--help` lists them too.
+    `render_pdf` makes the file of `assess --pdf`, for which the engine has no renderer.
     """
     with usage_as_bad_input():
         parser = _parser(prog, others, sys.argv[1:] if argv is None else argv)
         if any("@" in word or "password=" in word for word in parser.parse_known_args(argv)[1]):
             parser.error("Too many arguments. Put quotes around a URL that has spaces.")  # shows no password
-        arguments = parser.parse_args(argv)
+        arguments = parser.parse_args(argv, argparse.Namespace(render_pdf=render_pdf))
     os.environ["CHAOSBOARD_STATE"] = str(arguments.state.absolute())  # where passwords are unsealed, too
     try:
         state.keep_private(arguments.state.absolute())
@@ -80,22 +85,13 @@ def main(
 def _perform(arguments: Any) -> int:
     """Calls the chosen command. It may install the extras that it needs, unless it only validates."""
     do: Callable[[Any], int] = arguments.do
-    _apply_kubernetes_options(arguments)
+    kubernetes_choice.apply_options(arguments)
     if getattr(arguments, "dry_run", False):
         return _dry_run(do, arguments)
     if do in (_doctor, import_):
         return do(arguments)
     with extras.on_first_use():
         return do(arguments)
-
-
-def _apply_kubernetes_options(arguments: Any) -> None:
-    if image := getattr(arguments, "image", None):
-        os.environ["CHAOSBOARD_IMAGE"] = image
-    if context := getattr(arguments, "context", None):
-        from engine.drivers.kubernetes import contexts
-
-        contexts.choose(context)
 
 
 def _dry_run(do: Callable[[Any], int], arguments: Any) -> int:

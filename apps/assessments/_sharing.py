@@ -13,11 +13,11 @@ TABLE: Table = {
         "entry findings matrix not_tested verdict headline arrows complete unconfirmed fixed "
         "tested cleared fail_on pace kinds still_open max_rate check_interval budget clean_runs store left_behind state "
         "tests is_list",
-        signed_in="calls coverage_table",
+        signed_in="calls coverage_table target_version",
     ),
     result.ResultOfTest: Fields(
         "service dependency question title verdict run findings is_answered recovery_time has_recovered lost "
-        "written lost_for needed_rollback misses_rto",
+        "written lost_for needed_rollback misses_rto duration",
         signed_in="text link",
     ),
     result.LeftBehind: Fields("kind service state", signed_in="names text remedy"),

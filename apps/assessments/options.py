@@ -1,11 +1,17 @@
 """What a person chooses for an assessment, as the API and schedules take it."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 
+from apps.assessments.models import Assessment
+from apps.targets.models import Target
 from engine.assessment import Options
 from engine.assessment.cluster import failover_command
+from engine.assessment.commands import changes
 from engine.assessment.plan_parts import FAIL_ON, FINDINGS
+from engine.assessment.result import Report
 from engine.errors import BadInput, Problem, suggest
+from engine.formats import units
 
 SWITCHES = ("tipping_point", "restart", "quick", "allow_data_loss", "locks")
 KEYS = ("only", *SWITCHES, "fail_on", "like", failover_command.OPTION)
@@ -38,3 +44,23 @@ def options_from(data: Mapping[str, object]) -> Options:
         locks=bool(data.get("locks")),
         failover_command=failover_command.read(data.get(failover_command.OPTION)),
     )
+
+
+def limit_to_changes(options: Options, target: Target, budget: object = "") -> Options:
+    """Returns the options of `--changed`, with the latest complete assessment as the baseline. Raises BadInput."""
+    if options.tipping_point:
+        raise BadInput(
+            [Problem("changed", "The search for the tipping point needs all calls. Choose one of the two.")]
+        )
+    try:
+        seconds = units.parse(str(budget or "0s"), "duration")
+    except ValueError as error:
+        raise BadInput([Problem("budget", str(error))]) from None
+    done = target.assessments.filter(state=Assessment.State.DONE, finding=None, report__complete=True)
+    baseline = done.filter(is_list=False, options__only=[], options__quick=False, plan__budget=None).first()
+    report = Report.from_dict(baseline.report) if baseline else Report(target.name)
+    if not any(cell.answers for cell in report.matrix):
+        raise BadInput(
+            [Problem("changed", "No complete assessment has tested its calls. Test all calls first.")]
+        )
+    return replace(options, known=changes.known_from(report), budget=seconds, has_baseline=True)

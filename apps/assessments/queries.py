@@ -106,6 +106,7 @@ def report_with_resolutions(assessment: Assessment) -> Report:
     report = replace(
         outcomes.concluded(assessment, report_of(assessment)),
         state=assessment.state,
+        target_version=assessment.target_version,
         findings=tuple(replace(each, resolution=row.resolution if row else None) for each, row in found),
         fixed=tuple(
             replace(row.shown, resolution=row.resolution) for row in assessment.closed_findings.all()

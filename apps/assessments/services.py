@@ -40,7 +40,7 @@ from engine.assessment.commands import verification
 from engine.assessment.plan_parts import CHECK
 from engine.assessment.progress.course import OPEN, next_action
 from engine.assessment.reports import reporting
-from engine.errors import BadInput, Refused
+from engine.errors import BadInput, Problem, Refused
 from engine.host.process_tracking import host_snapshot
 
 __all__ = [
@@ -73,6 +73,7 @@ __all__ = [
     "time_left",
 ]  # fmt: skip
 
+MAX_VERSION = 100  # characters
 USUAL = Options()
 State = Assessment.State
 
@@ -114,6 +115,8 @@ def begin(
     `confirmation` is the environment's name as the user typed it. `prepared` is a plan from `prepare`.
     `finding` is the finding whose fix the assessment verifies. Raises BadInput or Refused.
     """
+    if len(target_version := target_version.strip()) > MAX_VERSION or not target_version.isprintable():
+        raise BadInput([Problem("version", f"Enter one line of at most {MAX_VERSION} characters.")])
     gate.check_early(gate.Request(target, trigger=trigger))
     prepared = prepared or prepare(target, options, by)
     with everything(), transaction.atomic():

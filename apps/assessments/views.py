@@ -15,6 +15,7 @@ from apps.assessments._finding_views import finding as finding
 from apps.assessments._finding_views import findings as findings
 from apps.assessments._finding_views import reopen as reopen
 from apps.assessments.models import Assessment
+from apps.assessments.options import limit_to_changes
 from apps.assessments.page import data_loss, selected_steps, traced
 from apps.assessments.page_parts import files, pages, pages_plan
 from apps.assessments.planning import problems_of_command
@@ -29,6 +30,13 @@ from engine.assessment.plan_parts import DEFECTS, FINDINGS, PART, Options
 from engine.assessment.plans.data_loss import NeedsConsent
 from engine.errors import BadInput, EngineError, Refused
 from engine.host.process_tracking import host_snapshot
+
+BUDGETS = {
+    "": "All calls",
+    "0s": "Only changed calls",
+    "2m": "Changed calls, and 2 min of others",
+    "10m": "Changed calls, and 10 min of others",
+}
 
 
 @require_safe
@@ -61,13 +69,22 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
     typed_command = request.POST.get("failover_command", "").strip()  # no link fills it in
     command, command_error = _command(typed_command, request)
     options = replace(options, failover_command=command)
+    budget, budget_error = given.get("budget", ""), ""
+    try:
+        options = limit_to_changes(options, target, budget) if budget else options
+    except BadInput as error:
+        budget_error = error.problems[0].message
     steps = selected_steps.read(given, target.name)
     context: dict[str, object] = {"target": target, "options": options, "latest": services.latest(target)}
     context["is_watched"] = calls.is_fresh(target)
     context |= {"typed_command": typed_command, "command_error": command_error}
+    context |= {"budget": budget, "budgets": BUDGETS, "budget_error": budget_error}
+    context["version"] = version = request.POST.get("version", "")
     try:
         if starts and command_error:
             context["error"] = "Assessment not started: the failover command can't be used."
+        elif starts and budget_error:
+            context["error"] = f"Assessment not started. {budget_error}"
         elif starts and steps.offered and not steps.selected:
             context["error"] = "Select at least one step."
         elif starts:
@@ -83,7 +100,14 @@ def plan(request: HttpRequest, pk: int) -> HttpResponse:
                 )
             typed = given.get("confirm", "")
             return redirect(
-                services.begin(target, chosen, by=request.user, confirmation=typed, prepared=prepared)
+                services.begin(
+                    target,
+                    chosen,
+                    by=request.user,
+                    confirmation=typed,
+                    prepared=prepared,
+                    target_version=version,
+                )
             )
     except EngineError as error:
         context["error"] = str(error)

@@ -11,7 +11,7 @@ from ninja import Field, Query, Router, Schema, Status
 from apps.assessments import services
 from apps.assessments.models import Assessment as Row
 from apps.assessments.models import AssessmentShare
-from apps.assessments.options import KEYS, options_from
+from apps.assessments.options import KEYS, limit_to_changes, options_from
 from apps.assessments.page_parts.files import FILES
 from apps.assessments.shared_links import create_link
 from apps.reports.services import take_back
@@ -26,11 +26,19 @@ from engine.assessment import Options, Plan, Step
 from engine.assessment.reports import baseline
 from engine.assessment.result import Report
 from engine.errors import BadInput, Problem
-from engine.formats.json_object import schema
+from engine.formats.json_object import Json, schema
 
 router = Router()
 OPTIONS = {name: part for name, part in schema(Options)["properties"].items() if name in KEYS}
 DATA_LOSS = {"allow_data_loss": OPTIONS["allow_data_loss"]}
+CHANGED = "test only what has changed since the latest complete assessment"
+BUDGET = "with `changed`: also test unchanged calls for about this long, such as 2m"
+START = OPTIONS | {
+    "changed": {"type": "boolean", "description": CHANGED},
+    "budget": {"type": "string", "description": BUDGET},
+    "version": {"type": "string", "description": "of the application under test"},
+    **CONFIRM,
+}
 PLAN, REPORT = response_schema(schema(Plan)), response_schema(schema(Report))
 OLD_REPORT = request_schema({"findings": {"type": "array", "items": {"type": "object"}}}, ["findings"])
 
@@ -45,6 +53,11 @@ class Chosen(Schema):
     like: str = Field("", description=OPTIONS["like"]["description"])
     locks: bool = Field(False, description=OPTIONS["locks"]["description"])
     failover_command: str = Field("", description=OPTIONS["failover_command"]["description"])
+
+
+class Previewed(Chosen):
+    changed: bool = Field(False, description=CHANGED)
+    budget: str = Field("", description=BUDGET)
 
 
 class AssessmentSummary(Schema):
@@ -171,6 +184,17 @@ def allows_data_loss(request: HttpRequest) -> bool:
     return options_from({key: asked[key] for key in DATA_LOSS if key in asked}).allow_data_loss
 
 
+def _read_options(asked: Json, target: Target) -> Options:
+    """Raises BadInput."""
+    changed, budget = asked.pop("changed", False), asked.pop("budget", "")
+    if not isinstance(changed, bool):
+        raise BadInput([Problem("changed", "Send true or false.")])
+    if budget and not changed:
+        raise BadInput([Problem("budget", "Add `changed`. Without it, all calls are tested anyway.")])
+    options = options_from(asked)
+    return limit_to_changes(options, target, budget) if changed else options
+
+
 def _all() -> QuerySet[Row]:
     rows: QuerySet[Row] = Row.objects.select_related("target").annotate(headline=F("report__headline"))
     return rows
@@ -181,21 +205,28 @@ def _get(pk: int) -> Row:
 
 
 @router.get("/services/{int:pk}/assess", summary="Preview the plan of an assessment", openapi_extra=PLAN)
-def preview(request: HttpRequest, pk: int, chosen: Query[Chosen]) -> Any:
+def preview(request: HttpRequest, pk: int, chosen: Query[Previewed]) -> Any:
     target = get_object_or_404(Target, pk=pk)
-    return services.preview(target, options_from(chosen.model_dump()), by=request.user).to_dict()
+    return services.preview(target, _read_options(chosen.model_dump(), target), by=request.user).to_dict()
 
 
 @router.post(
     "/services/{int:pk}/assess",
     response=STARTED,
     summary="Assess a service with all that it depends on",
-    openapi_extra=request_schema(OPTIONS | CONFIRM, []),
+    openapi_extra=request_schema(START, []),
 )
 def begin(request: HttpRequest, pk: int) -> Any:
     target, typed = get_object_or_404(Target, pk=pk), confirmation(request)
-    options = options_from({key: value for key, value in optional_body(request).items() if key != "confirm"})
-    return started(services.begin(target, options, by=request.user, trigger="api", confirmation=typed))
+    asked = {key: value for key, value in optional_body(request).items() if key != "confirm"}
+    if not isinstance(version := asked.pop("version", ""), str):
+        raise BadInput([Problem("version", "Send a string.")])
+    options = _read_options(asked, target)
+    return started(
+        services.begin(
+            target, options, by=request.user, trigger="api", confirmation=typed, target_version=version
+        )
+    )
 
 
 @router.get("/assessments", response=Assessments, summary="List assessments, newest first")

@@ -408,6 +408,7 @@ class ResultOfTest(JsonObject):
     lost: Annotated[int | None, "acknowledged writes; null if they were not checked"] = None
     written: Annotated[int, "acknowledged writes whose loss would show"] = 0
     link: Annotated[str, "in the dashboard's export of a list: the page of its run"] = ""
+    duration: Annotated[float, "of its run, divided evenly among the tests of that run"] = 0.0
     lost_for: Annotated[
         float | None, "from the first lost write to the last; 0 without a loss, null if unknown"
     ] = None
@@ -456,6 +457,7 @@ class Report(JsonObject):
     store: Annotated[StoreReport | None, "null unless the entry service is a store or a cluster"] = None
     left_behind: Annotated[tuple[LeftBehind, ...], "what a person must still put right; nodes first"] = ()
     state: Annotated[str, "in an export of the dashboard: asked, running, waiting, stopped or done"] = ""
+    target_version: Annotated[str, "in an export: the version under test, if it was named"] = ""
     tests: Annotated[tuple[ResultOfTest, ...], "one for each question and each saved experiment"] = ()
     is_list: Annotated[
         bool, "whether it is about an application's list, and passes only if all `tests` do"

@@ -17,9 +17,8 @@ from apps.runs.visibility.involved import Involved, of_services
 from apps.targets.models import Target
 from engine.assessment import NotTested, Step
 from engine.assessment.lists import selection
-from engine.errors import BadInput, EngineError, Problem, Refused
+from engine.errors import EngineError, Refused
 
-MAX_VERSION = 100  # characters
 AGREE = "Review it under the proposals on the application's page."
 
 
@@ -66,8 +65,6 @@ def start(
 
     `version` names the version of the application under test. The other arguments are those of `services.begin`.
     """
-    if len(version := version.strip()) > MAX_VERSION or not version.isprintable():
-        raise BadInput([Problem("version", f"Enter one line of at most {MAX_VERSION} characters.")])
     gate.check_early(gate.Request(test_list.entry, trigger=trigger))
     prepared = prepared or prepare(test_list, by, chosen)
     if not prepared.plan.all_steps:

@@ -40,7 +40,10 @@ def explained(group: Gaps) -> Explanation:
     return Explanation("These tests can destroy existing data." if has_lead else "", reasons)
 
 
-def remedies(rows: Sequence[NotTested], entry: Target) -> list[tuple[Gaps, list[Button]]]:
+def remedies(rows: Sequence[NotTested], entry: Target | None) -> list[tuple[Gaps, list[Button]]]:
+    """An assessment from a terminal has no stored `entry`, and so no buttons."""
+    if entry is None:
+        return [(group, []) for group in by_remedy(rows)]
     others = {gap.service for gap in rows if gap.action in TABS} - {entry.name}
     keys = keys_in(entry.environment.name, others) | {entry.name: entry.pk}
     remote = access.remote_services(entry) if any(gap.action == DRIVER for gap in rows) else {}

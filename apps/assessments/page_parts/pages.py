@@ -1,6 +1,6 @@
 """What the page of an assessment shows."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 from typing import NamedTuple
@@ -14,7 +14,7 @@ from apps.assessments.models import Assessment, Finding
 from apps.assessments.page_parts import pages_charts, pages_matrix, pages_plan
 from apps.assessments.page_parts.pages_charts import Drawing
 from apps.runs.models import Run
-from engine.assessment import questions, result, wording
+from engine.assessment import result, wording
 from engine.assessment.commands import estimates
 from engine.assessment.plan_parts import CALLS
 
@@ -32,9 +32,13 @@ class Card(NamedTuple):
 def cards(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> list[Card]:
     """The worst first, but open findings before accepted and closed ones."""
     found = sorted(services.findings_of(assessment), key=lambda pair: not is_open(pair[1]))
-    # The table of a store shows what a chart of its health checks would not.
-    charted = (finding for finding, _ in found if not questions.named(finding.question).of_cluster)
-    drawn = pages_charts.drawings(charted, charts, is_public=assessment.is_public)
+    drawn = pages_charts.drawings((finding for finding, _ in found), charts, is_public=assessment.is_public)
+    return make_cards(found, drawn)
+
+
+def make_cards(
+    found: Sequence[tuple[result.Finding, Finding | None]], drawn: Mapping[str, Drawing]
+) -> list[Card]:
     reasons = [finding.missing for finding, _ in found]
     return [
         Card(finding, row, drawn.get(finding.key), finding.missing in reasons[:i])

@@ -12,7 +12,7 @@ from apps.reports.page import outgoing_calls
 from apps.reports.traces import Trace
 from apps.runs.models import Run
 from apps.targets.pages import colors
-from engine.assessment import kinds, rules
+from engine.assessment import kinds, questions, rules
 from engine.assessment.plan_parts import CALLS
 from engine.assessment.result import Finding
 from engine.judge.result import Fault, Result
@@ -28,11 +28,16 @@ class Drawing(NamedTuple):
     narrow: Chart
 
 
+def has_chart(finding: Finding) -> bool:
+    """No chart has the requests whose single call failed, or what the table of a store shows."""
+    return finding.question != CALLS and not questions.named(finding.question).of_cluster
+
+
 def drawings(
     findings: Iterable[Finding], most: int = MAX_CHARTS, *, is_public: bool = False
 ) -> dict[str, Drawing]:
-    """By the key of each finding whose run still has its events. No chart has the requests whose single call failed."""
-    first = [finding for finding in findings if finding.run.isdecimal() and finding.question != CALLS][:most]
+    """By the key of each finding whose run still has its events."""
+    first = [finding for finding in findings if finding.run.isdecimal() and has_chart(finding)][:most]
     runs = Run.objects.select_related("version__experiment", "target__environment").in_bulk(
         {f.run for f in first}
     )
@@ -43,12 +48,12 @@ def drawings(
         intervals = list(outgoing_calls.of_calling_journeys(contents.intervals(run), result))
         tones = service_tones | {result.target: colors.tone(run.target_id)}
         for finding in first:
-            if finding.run == str(pk) and (drawing := _drawing(finding, result, intervals, tones)):
+            if finding.run == str(pk) and (drawing := draw_finding(finding, result, intervals, tones)):
                 drawn[finding.key] = drawing
     return drawn
 
 
-def _drawing(
+def draw_finding(
     finding: Finding, result: Result, intervals: Sequence[Interval], tones: Mapping[str, str]
 ) -> Drawing | None:
     """Where the run has no counts of calls, the journeys themselves show the finding."""

@@ -1,6 +1,7 @@
 """An assessment for a manager, as a PDF of two pages or behind a link: what to change first, and what users feel."""
 
 from collections import Counter
+from collections.abc import Sequence
 from typing import Any
 
 from apps.assessments import page, services
@@ -8,6 +9,7 @@ from apps.assessments.models import Assessment
 from apps.assessments.page_parts import pages, pages_charts, pages_matrix
 from apps.reports.files import pdf
 from engine.assessment import wording
+from engine.assessment.result import Report
 
 PAGES = 2
 TESTS_PER_PAGE = 20  # the table of a list is never cut, and gets further pages
@@ -15,16 +17,24 @@ SHEET = pdf.STATIC / "css" / "assessments.css"
 MAX_JOURNEYS = 5  # columns of the matrix
 # Findings with a chart, all findings, rows of the matrix and of what was not tested: the first that fits is taken.
 SIZES = ((3, 10, 12, 5), (2, 7, 12, 3), (1, 5, 8, 2), (0, 3, 4, 1))
+MOST_CHARTS = SIZES[0][0]
 
 
 def context(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> dict[str, Any]:
     """Returns the context of `paper.html` with all findings and rows."""
     report, cards = services.report_with_resolutions(assessment), pages.cards(assessment, charts)
+    return describe_results(assessment, report, cards) | {
+        "target": assessment.target,
+        "environment": assessment.target.environment.name,
+    }
+
+
+def describe_results(assessment: Assessment, report: Report, cards: Sequence[pages.Card]) -> dict[str, Any]:
+    """Returns the part of the context that an unsaved assessment has too."""
     return {
         **page.failures(assessment, report),
         "assessment": assessment,
         "report": report,
-        "target": assessment.target,
         "summary": report.headline if assessment.finding_id else wording.summary(report),
         "plan": services.plan_of(assessment),
         "severities": Counter(card.finding.severity for card in cards if pages.is_open(card.row)).items(),
@@ -35,7 +45,11 @@ def context(assessment: Assessment, charts: int = pages_charts.MAX_CHARTS) -> di
 
 def as_pdf(assessment: Assessment) -> bytes:
     """Raises Refused where the machine can't make a PDF."""
-    shown = context(assessment, SIZES[0][0])
+    return fit_into_pdf(context(assessment, MOST_CHARTS))
+
+
+def fit_into_pdf(shown: dict[str, Any]) -> bytes:
+    """Takes the context of `paper.html`, and leaves out what does not fit on the pages. Raises Refused."""
     report, cards, matrix = shown["report"], shown["cards"], shown["matrix"]
     shown["more_journeys"] = len(report.journeys[MAX_JOURNEYS:])
     worst = sorted(matrix, key=lambda row: -sum(tile.pill == "bad" for tile in row.tiles))

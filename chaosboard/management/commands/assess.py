@@ -6,33 +6,32 @@ import sys
 import traceback
 from argparse import Namespace
 from contextlib import suppress
+from dataclasses import replace
 from time import monotonic, sleep
 from typing import Any
 
 from django.core.management.base import CommandParser
-from django.db import DatabaseError
-from django.urls import reverse
 
 from apps import links
 from apps.assessments import course, findings, services
 from apps.assessments import page as _page
 from apps.assessments.models import Assessment, Attempt, Finding
-from apps.dashboard.setup_stores import add_cluster
+from apps.assessments.page_parts import paper
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.targets import backends
 from apps.targets.models import Target
-from apps.targets.names import find_row
+from chaosboard.management import reaching
 from chaosboard.management.verdicts import NO_WORKER, VerdictCommand, has_worker
 from engine.assessment import Options, Plan, Try
 from engine.assessment.commands import live_progress, verification
 from engine.assessment.plan_parts import CHECK, DEFECTS, FINDINGS
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
-from engine.errors import BadInput, EngineError, Problem, Refused, suggest
-from engine.formats.text import count
+from engine.errors import EngineError, Refused
 from engine.records.events import Event
 from engine.records.verdict import Verdict
 from engine.run.commands import assess_command, assess_progress
+from engine.run.commands.assess_arguments import CONTINUE
 from engine.runtime.crash import BAD_INPUT
 from engine.runtime.terminal import status as status_line
 from engine.target import urls
@@ -81,22 +80,14 @@ class Command(VerdictCommand):
 
 
 def _assess(arguments: Namespace) -> int:
-    if arguments.context or arguments.image:
-        raise Refused(
-            "The dashboard takes neither --context nor --image.",
-            "Set CHAOSBOARD_CONTEXT or CHAOSBOARD_IMAGE.",
-        )
     by, is_url = getpass.getuser(), urls.is_argument(arguments.file)
-    target = _cluster(arguments, by) if is_url else _service(arguments.file)
-    arguments.file = target.name  # later commands need no URL
-    if getattr(arguments, "ssh", None) is not None:
-        page = links.absolute(reverse("assessments:plan", args=[target.pk]))
-        raise Refused(
-            f"--ssh is for a URL or a file, and {target.name} is a stored service.", f"Choose SSH at {page}"
-        )
+    target = reaching.find_service(arguments, by)
+    arguments.file = target.label  # later commands need no URL
     old, wait = assess_command.read_baseline(arguments), assess_command.wait_of(arguments)
     options = assess_command.options_of(arguments, DEFECTS if is_url else FINDINGS)
     verbose = arguments.verbose
+    if arguments.ssh is not None:
+        target = reaching.add_ssh_drivers(target, arguments, by)
     verified, row = _to_verify(target, arguments.verify, old) if arguments.verify else (None, None)
     if verified:
         options = verification.options_for(verified, options)
@@ -105,7 +96,7 @@ def _assess(arguments: Namespace) -> int:
             _print_plan(target, services.preview(target, options, by=by), verbose=True)
         return 0
     if arguments.resume:
-        assessment = _resumed(target, by, arguments.confirm, options)
+        assessment = _resumed(target, by, arguments, options)
     else:
         is_asked = is_url and not arguments.yes
         if is_asked:
@@ -133,45 +124,16 @@ def _assess(arguments: Namespace) -> int:
     with status_line.Status("Waiting for the first run") as line:
         follower = assess_progress.Follower(Plan.from_dict(assessment.plan), line, old, verbose=verbose)
         _follow_to_end(assessment, by, _News(assessment, follower, wait))
+
+    def make_pdf(_: Report) -> bytes:
+        return paper.as_pdf(assessment)
+
     if verified:
-        return assess_command.conclude_verification(verified, services.report_of(assessment), arguments)
-    status = assess_command.conclude(services.report_with_resolutions(assessment), arguments, old)
+        report = replace(services.report_of(assessment), target_version=assessment.target_version)
+        return assess_command.conclude_verification(verified, report, arguments, make_pdf)
+    status = assess_command.conclude(services.report_with_resolutions(assessment), arguments, old, make_pdf)
     assess_command.print_ending(arguments, is_done=assessment.state == State.DONE)
     return status
-
-
-def _cluster(arguments: Namespace, by: str) -> Target:
-    """Adds the cluster behind a URL as the first page does, so that its faults can use the agents."""
-    url = urls.of_argument(arguments.file)
-    try:
-        url = urls.filled(url, _ask_secret) if arguments.ask_password else url
-    except ValueError as error:
-        raise BadInput([Problem("", str(error))]) from None
-    target, notes = add_cluster(url, by)
-    print(f"Found {target.name} with {count(target.nodes.count(), 'node')}.")
-    for note in notes:
-        print(f"note: {note}", file=sys.stderr)
-    return target
-
-
-def _ask_secret(name: str) -> str:
-    return (
-        getpass.getpass(f"Enter the {name}: ") if sys.stdin.isatty() else sys.stdin.readline().rstrip("\r\n")
-    )
-
-
-def _service(name: str) -> Target:
-    try:
-        names = list(Target.objects.values_list("name", flat=True))
-    except DatabaseError:
-        raise Refused(
-            f"{name} is not a file, and chaosboard's database does not answer.",
-            "Name a file, or start chaosboard.",
-        ) from None
-    target: Target | None = find_row(Target.objects.all(), name)
-    if target is None:
-        raise BadInput([Problem("", f"{name!r} is neither a file nor a service; {suggest(name, names)}")])
-    return target
 
 
 def _print_plan(target: Target, plan: Plan, *, verbose: bool) -> None:
@@ -188,10 +150,13 @@ def _to_verify(target: Target, key: str, old: Report | None) -> tuple[Found, Fin
     return found, next(unclosed, None)
 
 
-def _resumed(target: Target, by: str, confirmation: str, options: Options) -> Assessment:
+def _resumed(target: Target, by: str, arguments: Namespace, options: Options) -> Assessment:
+    confirmation = arguments.confirm
     if (assessment := services.latest(target)) is None:
         raise Refused(f"{target.name} has no assessment.", "Leave out --resume.")
-    if assessment.state in (State.STOPPED, State.WAITING):
+    if arguments.resume == CONTINUE:
+        services.run_remaining(assessment, by, confirmation, allow_data_loss=options.allow_data_loss)
+    elif assessment.state in (State.STOPPED, State.WAITING):
         services.resume(
             assessment, by, confirmation, allow_data_loss=options.allow_data_loss, stateless=options.stateless
         )

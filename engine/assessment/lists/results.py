@@ -1,5 +1,6 @@
 """Reads the result of each test from the coverage table, the findings and the runs of an assessment."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -33,6 +34,15 @@ def of_plan(
         place = Place(gap.service, gap.dependency, gap.question)
         title = gap.experiment or selection.title_of(selection.title_pattern(place, plan), *place[:2])
         yield ResultOfTest(*place, title, text=f"{gap.reason} {gap.remedy}".rstrip())
+
+
+def add_durations(tests: Sequence[ResultOfTest], tries: Sequence[Try]) -> tuple[ResultOfTest, ...]:
+    """Gives each test its share of the time that its run took."""
+    seconds = {one.run: one.result.duration or 0.0 for one in tries if one.run}
+    sharing = Counter(test.run for test in tests)
+    return tuple(
+        replace(test, duration=round(seconds.get(test.run, 0.0) / sharing[test.run], 3)) for test in tests
+    )
 
 
 def of_run(name: str, run: str, result: Result) -> ResultOfTest:

@@ -324,7 +324,7 @@ def markdown(report: Report) -> str:
         [
             f"## {_subject(report)} of {plain(report.entry)}: {outcome}",
             "",
-            " · ".join(filter(None, [report.headline, report.fixed_since])),
+            " · ".join(filter(None, [report.headline, report.fixed_since, plain(_version_line(report))])),
             *table(["Test", "Result", "Details", "Run"], list(_test_rows(report))),
             *(line for condition in _conditions(report) for line in ("", plain(condition))),
             *section(_CLEANUP, left),
@@ -350,6 +350,10 @@ def markdown(report: Report) -> str:
         )
         whole += folded if finding.evidence and len(whole + folded) <= MAX_MARKDOWN else ""
     return whole + "\n"
+
+
+def _version_line(report: Report) -> str:
+    return report.target_version and f"Version: {report.target_version}"
 
 
 def _subject(report: Report) -> str:
@@ -402,9 +406,15 @@ def _markdown_cell(cell: Cell | None, report: Report) -> str:
 
 def junit(report: Report) -> str:
     suite = xml.Element("testsuite", name=one_line(f"{_subject(report)} of {report.entry}"))
+    if report.target_version:
+        properties = xml.SubElement(suite, "properties")
+        xml.SubElement(properties, "property", name="version", value=one_line(report.target_version))
 
-    def case(where: str, name: str, outcome: str, details: Sequence[str], kind: str = "") -> None:
-        element = xml.SubElement(suite, "testcase", classname=one_line(where), name=one_line(name), time="0")
+    def case(
+        where: str, name: str, outcome: str, details: Sequence[str], kind: str = "", seconds: float = 0
+    ) -> None:
+        names = {"classname": one_line(where), "name": one_line(name)}
+        element = xml.SubElement(suite, "testcase", names, time=f"{seconds:g}")
         attributes = {} if outcome == "system-out" else {"message": one_line(details[0])}
         inner = xml.SubElement(element, outcome, attributes | ({"type": kind} if kind else {}))
         inner.text = "\n".join(map(one_line, details))
@@ -412,6 +422,7 @@ def junit(report: Report) -> str:
     (_add_tests if report.is_list else _add_findings)(report, case)
     tags = {"tests": "testcase", "failures": "*/failure", "errors": "*/error", "skipped": "*/skipped"}
     totals = {name: str(len(suite.findall(tag))) for name, tag in tags.items()}
+    totals["time"] = f"{sum(test.duration for test in report.tests):g}"
     suite.attrib |= totals
     suites = xml.Element("testsuites", {"name": "chaosboard"} | totals)
     suites.append(suite)
@@ -426,13 +437,14 @@ def _add_tests(report: Report, case: Callable[..., None]) -> None:
         findings = [finding for finding in report.findings if finding.key in test.findings]
         details = [test.text or _result_of(test, report)]
         details += [f"Run: {test.link or test.run}"] if test.run else []
+        details += [_version_line(report)] if report.target_version else []
         details += [line for each in findings for line in (f"{each.title} ({_state(each)})", *_details(each))]
         if test.verdict is Verdict.VIOLATED:
-            case(where, test.title, "failure", details, test.verdict.value)
+            case(where, test.title, "failure", details, test.verdict.value, test.duration)
         elif test.verdict is Verdict.HELD:
-            case(where, test.title, "system-out", details)
+            case(where, test.title, "system-out", details, seconds=test.duration)
         elif test.run:
-            case(where, test.title, "error", details, test.verdict.value)
+            case(where, test.title, "error", details, test.verdict.value, test.duration)
         else:
             case(where, test.title, "skipped", details)
 

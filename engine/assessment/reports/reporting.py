@@ -61,7 +61,7 @@ def report(plan: Plan, tries: Sequence[Try]) -> Report:
         left_behind=left_behind.after([one.result for one in tries]),
         is_list=plan.is_list,
     )
-    tests = tuple(results.of_plan(plan, without_tests, every, tries))
+    tests = results.add_durations(list(results.of_plan(plan, without_tests, every, tries)), tries)
     return concluded(replace(without_tests, tests=tests))
 
 

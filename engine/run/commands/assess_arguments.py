@@ -7,6 +7,7 @@ from typing import Any
 from engine.runtime.terminal import kubernetes_options, ssh_option
 
 MAX_VERSION = 100  # characters
+CONTINUE = "continue"  # as the value of `resume`
 
 
 def _version(text: str) -> str:
@@ -66,6 +67,7 @@ def add_arguments(parser: Any) -> None:
     add("--junit", type=Path, metavar="OUT", help="write them as JUnit XML")
     add("--markdown", type=Path, metavar="OUT", help="write them as Markdown, as for a pull request")
     add("--sarif", type=Path, metavar="OUT", help="write the findings as SARIF, at their lines of code")
+    add("--pdf", type=Path, metavar="OUT", help="write the report as PDF, without regard to --baseline")
     add(
         "--baseline",
         type=Path,
@@ -117,3 +119,11 @@ def add_arguments(parser: Any) -> None:
         help="how long to wait for a person to restart a broken service; default: 2m",
     )
     add("--resume", action="store_true", help="continue the latest assessment, with its plan")
+    add(
+        "--continue",
+        dest="resume",
+        action="store_const",
+        const=CONTINUE,
+        default=False,
+        help="as --resume, and also run the steps that --quick or --only has left out",
+    )

@@ -6,6 +6,7 @@ import shlex
 import signal
 import sys
 import time
+from collections.abc import Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
@@ -20,7 +21,7 @@ from engine.assessment.cluster import planning as of_store
 from engine.assessment.commands import changes, handover, live_progress, sarif, verification
 from engine.assessment.lists.file import DEFAULT_ENVIRONMENT
 from engine.assessment.plan_parts import CHECK, FINDINGS, Known
-from engine.assessment.plans import data_loss, planning
+from engine.assessment.plans import continuation, data_loss, planning
 from engine.assessment.plans.plan_scope import Scope
 from engine.assessment.progress import course, loop
 from engine.assessment.progress.course_record import Record
@@ -38,6 +39,7 @@ from engine.records.verdict import Verdict
 from engine.run.commands import _assess_url
 from engine.run.commands._assess_url import confirm as confirm
 from engine.run.commands.assess_aborts import refuse_unknown_journeys
+from engine.run.commands.assess_arguments import CONTINUE
 from engine.run.commands.assess_arguments import add_arguments as add_arguments
 from engine.run.commands.assess_file import Described, Journal, prepared, start_commands
 from engine.run.commands.assess_progress import Follower, print_plan, print_short_plan
@@ -54,6 +56,7 @@ FINISHED = (
 # A stored plan has these already.
 _OF_PLAN = ("--only", "--quick", "--tipping-point", "--restart", "--changed", "--budget")
 OUTPUTS = {"json": formats.as_json, "junit": formats.junit, "markdown": formats.markdown}
+MakePdf = Callable[[Report], bytes]
 
 
 def options_of(arguments: Any, fail_on: str = FINDINGS) -> Options:
@@ -129,7 +132,7 @@ def wait_of(arguments: Any) -> float:
 
 def read_baseline(arguments: Any) -> Report | None:
     """Also refuses outputs that can't be written, before any fault. Raises BadInput."""
-    for name in (*OUTPUTS, "sarif"):
+    for name in (*OUTPUTS, "sarif", "pdf"):
         if (path := getattr(arguments, name, None)) and (
             path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK)
         ):
@@ -139,23 +142,25 @@ def read_baseline(arguments: Any) -> Report | None:
     return baseline.read(arguments.baseline) if arguments.baseline else None
 
 
-def conclude(report: Report, arguments: Any, old: Report | None) -> int:
+def conclude(report: Report, arguments: Any, old: Report | None, make_pdf: MakePdf) -> int:
     """Prints the report and writes its files. Returns the exit status."""
     if (fail_on := arguments.fail_on or report.fail_on) != report.fail_on:  # as with --resume
         report = reporting.concluded(replace(report, fail_on=fail_on))
-    report = baseline.compared(report, old) if old else report
-    _write(report, arguments)
-    _print(report, arguments)
-    return report.verdict.exit_status
+    compared = baseline.compared(report, old) if old else report
+    _write(compared, arguments)
+    _print(compared, arguments)
+    _write_pdf(report, arguments, make_pdf)
+    return compared.verdict.exit_status
 
 
-def conclude_verification(finding: Finding, report: Report, arguments: Any) -> int:
+def conclude_verification(finding: Finding, report: Report, arguments: Any, make_pdf: MakePdf) -> int:
     """As `conclude`. The exit status is 0 if the finding is fixed, 1 if it is not, and 2 if the runs can't tell."""
     report = verification.concluded(finding, report)
     _write(report, arguments)
     if report.verdict is Verdict.VIOLATED and (passing := verification.passing(finding, report)):
         print("\nThese faults showed it before, and pass now", *(f"  {line}" for line in passing), sep="\n")
     _print(replace(report, kinds=()), arguments)
+    _write_pdf(report, arguments, make_pdf)
     return report.verdict.exit_status
 
 
@@ -198,7 +203,15 @@ def _write(report: Report, arguments: Any) -> None:
         path.write_text(formats.sarif(report, sarif.Checkout.around(Path(arguments.file))), "utf-8")
 
 
+def _write_pdf(report: Report, arguments: Any, make_pdf: MakePdf) -> None:
+    """Comes after the other results, since this host may lack what a PDF needs. Raises Refused."""
+    if arguments.pdf:
+        arguments.pdf.write_bytes(make_pdf(report))
+
+
 def assess(arguments: Any) -> int:
+    if arguments.pdf and not arguments.render_pdf:
+        raise Refused("Can't create PDF: the engine alone has no renderer.", "Use `chaosboard assess`.")
     state, name = arguments.state.absolute(), _assess_url.shown(arguments.file)
     url = urls.of_argument(arguments.file) if _assess_url.is_url(arguments.file) else ""
     file = _assess_url.file_of(url, state) if url else Path(arguments.file)
@@ -238,6 +251,13 @@ def assess(arguments: Any) -> int:
         if arguments.resume:
             plan = journal.resume()
             refuse_unknown_journeys(described.file, plan)
+            if arguments.resume == CONTINUE:
+                plan = _extend_plan(plan, journal.tries)
+                (print_plan if verbose or url else print_short_plan)(plan, backends.lines(described.services))
+                if url:
+                    with line.paused():
+                        confirm(plan, is_confirmed=arguments.yes)
+                journal.replace_plan(plan)
             if not (action := course.next_action(plan, journal.tries)).step:
                 is_finished = True
                 print(FINISHED, file=sys.stderr)
@@ -270,18 +290,34 @@ def assess(arguments: Any) -> int:
                 time.sleep(loop.advance(keeper))  # while a person restarts a service
         is_done = keeper.state == "done"
         line.begin("Finishing")
-        if files.has_dashboard(state) and not (key or is_finished):
-            keeper.hand_over()
+        whole = keeper.describe_assessment()
+        if files.has_dashboard(state) and journal.origin and whole.steps and not (key or is_finished):
+            handover.leave(state, whole)
         for service in described.services if is_done else ():
             exited_nodes.forget(state, service)
+    report = replace(reporting.report(plan, journal.tries), target_version=whole.origin.version)
+
+    def make_pdf(final: Report) -> bytes:
+        return bytes(arguments.render_pdf(final, whole, journal.tries, state / "runs"))
+
     if key:
-        return conclude_verification(verified, reporting.report(plan, journal.tries), arguments)
-    status = conclude(reporting.report(plan, journal.tries), arguments, old)
+        return conclude_verification(verified, report, arguments, make_pdf)
+    status = conclude(report, arguments, old, make_pdf)
     print(f"Files of the runs: {state / 'runs'}")
     print_ending(arguments, is_done=is_done)
     if with_ssh:
         print(f"\n{with_ssh}")
     return status
+
+
+def _extend_plan(plan: Plan, tries: list[Try]) -> Plan:
+    """Returns the full plan of a quick or partial assessment that is done. Raises Refused."""
+    if course.next_action(plan, tries).step:
+        raise Refused("Can't continue: the assessment is not done.", "Finish it with --resume first.")
+    extended = plan if plan.is_list else continuation.extended(plan)
+    if not (action := course.next_action(extended, tries)).step:
+        raise Refused("Can't continue: no further step can run.", action.text or "Assess again.")
+    return extended
 
 
 def _user() -> str:
@@ -393,22 +429,17 @@ class _Keeper(loop.Keeper):
         self.ends.append((tried, time.monotonic()))
         self.follower.end_run(step, self.journal.tries)
 
-    def hand_over(self) -> None:
-        """Leaves the assessment for the dashboard on this host, if it has a run."""
-        steps = {tried.run: tried.step for tried in self.journal.tries if tried.run}
-        if not (steps and (origin := self.journal.origin)):
-            return
+    def describe_assessment(self) -> handover.Handover:
         environment = self.described.application.environment
-        whole = handover.Handover(
-            origin,
+        return handover.Handover(
+            self.journal.origin or handover.Origin(time.time(), "", Options()),
             self.plan,
             "" if environment == DEFAULT_ENVIRONMENT else environment,
             {service.name: handover.location(service) for service in self.described.file.targets},
-            steps,
+            {tried.run: tried.step for tried in self.journal.tries if tried.run},
             is_done=self.state == "done",
             reason=self.reason if self.state in ("stopped", "done") else "",
         )
-        handover.leave(self.state_directory, whole)
 
     def _refuse_new_risks(self, step: Step) -> None:
         """Checks the whole plan before its first fault. A store may be down until then, and give no evidence."""

@@ -254,6 +254,9 @@ class Journal:
         for path in self._folder.glob("try-*.json"):
             files.remove(path)
         files.write(self._folder / "origin.json", origin and origin.to_dict())
+        self.replace_plan(plan)
+
+    def replace_plan(self, plan: Plan) -> None:
         files.write(self._folder / "plan.json", plan.to_dict())
 
     def resume(self) -> Plan:

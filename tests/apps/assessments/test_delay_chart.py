@@ -16,7 +16,7 @@ def test_a_finding_about_waiting_work_charts_the_delay(chart):
     (found,) = runs.findings_of(run)
     intervals = [{"t": float(second), "width": 1.0, "probes": {}} for second in range(17)]
 
-    drawing = pages_charts._drawing(replace(found, chart=chart or found.chart), run.result, intervals, {})
+    drawing = pages_charts.draw_finding(replace(found, chart=chart or found.chart), run.result, intervals, {})
 
     assert (drawing.wide.name, drawing.wide.top) == ("Data delay", 50)
     assert drawing.wide.traces[0].points[0][1] < 1  # before the fault

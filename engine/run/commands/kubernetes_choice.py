@@ -1,0 +1,14 @@
+"""Applies `--context` and `--image` to this process, in which discovery reads them as settings."""
+
+import os
+from argparse import Namespace
+
+
+def apply_options(arguments: Namespace) -> None:
+    """Raises Unreachable for an unknown context."""
+    if image := getattr(arguments, "image", None):
+        os.environ["CHAOSBOARD_IMAGE"] = image
+    if context := getattr(arguments, "context", None):
+        from engine.drivers.kubernetes import contexts
+
+        contexts.choose(context)
