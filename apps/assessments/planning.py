@@ -131,7 +131,7 @@ class _Scope:
     """
 
     def __init__(self, entry: Target, seen: Collection[int], operated: Collection[int]) -> None:
-        rows = complete().in_bulk(_connected_service_ids(entry.pk, seen))
+        rows = complete().in_bulk(_connected_service_ids(entry, seen))
         self._entry, self._seen, self._operated = rows[entry.pk], seen, operated
         self._rows = {row.name: row for row in rows.values()}
         self.rows = list(rows.values())
@@ -270,14 +270,14 @@ def _called_by_journeys(services: Iterable[int]) -> set[int]:
     return {key for keys in named for key in keys.values()}
 
 
-def _connected_service_ids(entry: int, seen: Collection[int]) -> set[int]:
+def _connected_service_ids(entry: Target, seen: Collection[int]) -> set[int]:
     """Returns the ids of `entry` and of all services that the map connects to it through services in `seen`."""
     neighbors: dict[int, set[int]] = {}
-    for needed, callers in needed_by().items():
+    for needed, callers in needed_by(beside=entry).items():
         for caller in callers:
             neighbors.setdefault(needed, set()).add(caller)
             neighbors.setdefault(caller, set()).add(needed)
-    found, frontier = {entry}, {entry}
+    found, frontier = {entry.pk}, {entry.pk}
     while (
         frontier := {other for key in frontier for other in neighbors.get(key, ()) if other in seen} - found
     ):

@@ -19,6 +19,7 @@ from apps.assessments.options import limit_to_changes
 from apps.assessments.page import data_loss, selected_steps, traced
 from apps.assessments.page_parts import files, pages, pages_plan
 from apps.assessments.planning import problems_of_command
+from apps.assessments.steps import from_terminal
 from apps.experiments.risk import CONFIRMED
 from apps.targets import access as _access
 from apps.targets import calls
@@ -43,7 +44,9 @@ BUDGETS = {
 def index(request: HttpRequest) -> HttpResponse:
     rows = Assessment.objects.filter(finding=None).select_related("target__environment").defer("plan")
     listing = paging.listing(rows, request.GET, "target__name", "target__environment__name")
-    return render(request, "assessments/list.html", {"listing": listing})
+    return render(
+        request, "assessments/list.html", {"listing": listing, "refusals": from_terminal.list_refusals()}
+    )
 
 
 @require_http_methods(["GET", "HEAD", "POST"])

@@ -14,7 +14,7 @@ class Surroundings:
     """Read once for all templates. Only the services that may get a fault are read with their nodes."""
 
     def __init__(self, target: Target) -> None:
-        callers = needed_by()
+        callers = needed_by(beside=target)
         needs: dict[int, list[int]] = {}
         for needed, keys in callers.items():
             for key in keys:

@@ -8,7 +8,7 @@ from typing import Any
 from django.db import models, transaction
 
 from apps.targets.models import Target
-from apps.targets.names import find_row, refuse_namesakes, services_in
+from apps.targets.names import find_row, find_used_services, refuse_namesakes, services_in
 from engine.errors import BadInput, Problem
 from engine.experiment import Experiment
 from engine.target import Target as EngineTarget
@@ -76,7 +76,7 @@ def dependents(target: Target) -> list[Target]:
 
 
 def _dependents(target: Target) -> list[Target]:
-    order = dependent_keys(target.pk, needed_by())
+    order = dependent_keys(target.pk, needed_by(beside=target))
     rows = complete().in_bulk(order) if order else {}
     return [rows[pk] for pk in order if pk in rows]
 
@@ -89,10 +89,18 @@ def dependencies(target: Target) -> list[Target]:
     return found[1:]
 
 
-def needed_by() -> dict[int, list[int]]:
-    """The arrows of the map: for the key of each service, those of the services that need it directly."""
+def needed_by(beside: Target | None = None) -> dict[int, list[int]]:
+    """The arrows of the map: for the key of each service, those of the services that need it directly.
+
+    With `beside`, callers are left out that a run on this service could not tell from a namesake.
+    """
+    places = ("from_target__environment", "to_target__environment") if beside else ()
+    rows = list(Target.depends_on.through.objects.values_list("from_target", "to_target", *places))
+    if beside and any(start != end for _, _, start, end in rows):
+        used = find_used_services(beside.environment.name)
+        rows = [row for row in rows if row[0] in used]
     arrows: dict[int, list[int]] = {}
-    for needing, needed in Target.depends_on.through.objects.values_list("from_target", "to_target"):
+    for needing, needed, *_ in rows:
         arrows.setdefault(needed, []).append(needing)
     return arrows
 

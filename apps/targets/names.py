@@ -58,11 +58,7 @@ def services_in(
     own = Q(environment__name=environment)
     is_taken = Exists(Target._base_manager.filter(own, name=OuterRef("name")))
     found: list[Any] = list(rows.filter(own | ~is_taken).annotate(is_open=has_namesake(Target) & ~is_taken))
-    used = (
-        _Uses().find_used_services(environment)
-        if environment and any(row.is_open for row in found)
-        else set()
-    )
+    used = find_used_services(environment) if environment and any(row.is_open for row in found) else set()
     return {row.name: row for row in found if not row.is_open or row.pk in used}
 
 
@@ -77,6 +73,11 @@ def distinct_names(environment: str) -> dict[int, str]:
     meant = {key: name for name, key in keys_in(environment).items()}
     rows = Target.objects.values_list("pk", "environment__name", "name")
     return {key: meant.get(key) or f"{place}/{name}" for key, place, name in rows}
+
+
+def find_used_services(environment: str) -> set[int]:
+    """Returns the keys of the services that the environment's runs and assessments may name, of all teams."""
+    return _Uses().find_used_services(environment)
 
 
 def refuse_namesakes() -> None:
@@ -103,7 +104,9 @@ class _Uses:
     def __init__(self) -> None:
         rows = Target._base_manager.values_list("pk", "environment__name", "name")
         self.services: dict[int, tuple[str, str]] = {key: (place, name) for key, place, name in rows}
-        self._arrows = list(Target.depends_on.through.objects.values_list("from_target", "to_target"))
+        self._arrows = list(
+            Target.depends_on.through.objects.order_by("pk").values_list("from_target", "to_target")
+        )
         journeys = apps.get_model("journeys.Journey")._base_manager.values_list("target", "services")
         self._of_journeys = [(own, key) for own, named in journeys for key in named.values()]
         versions = apps.get_model("experiments.ExperimentVersion")._base_manager
@@ -116,14 +119,35 @@ class _Uses:
         ]
 
     def find_used_services(self, environment: str) -> set[int]:
-        """Returns the environment's services, all that the map connects to them, and those that its runs name."""
+        """Returns the environment's services, all that the map connects to them, and those that its runs name.
+
+        A caller from another environment is left out if it would bring a second service of a name. The earlier one stays.
+        """
         own = {key for key, (place, _) in self.services.items() if place == environment}
-        used, both_ways = set(own), [*self._arrows, *((to, start) for start, to in self._arrows)]
-        while more := _ends(both_ways, used) - used:
-            used |= more
-        used |= _ends(self._of_experiments, own)
-        used |= _ends([*self._arrows, *self._of_journeys], used)
-        return used & self.services.keys()
+        mapped, refused = self._add_dependencies(own), set[int]()
+        used = self._add_named(mapped | _ends(self._of_experiments, own))
+        while callers := [
+            start
+            for start, to in self._arrows
+            if to in mapped and start not in mapped and start not in refused
+        ]:
+            with_caller = mapped | self._add_dependencies({callers[0]})
+            more = self._add_named(with_caller) - used
+            names = [self.services[key][1] for key in more]
+            if len(set(names)) < len(names) or any(self.services[key][1] in names for key in used):
+                refused.add(callers[0])
+            else:
+                mapped, used = with_caller, used | more
+        return used
+
+    def _add_dependencies(self, keys: set[int]) -> set[int]:
+        while more := _ends(self._arrows, keys) - keys:
+            keys = keys | more
+        return keys
+
+    def _add_named(self, keys: set[int]) -> set[int]:
+        """Adds the services that these depend on directly, or that their journeys call."""
+        return (keys | _ends([*self._arrows, *self._of_journeys], keys)) & self.services.keys()
 
 
 def _ends(arrows: Iterable[tuple[int, int]], starts: Collection[int]) -> set[int]:

@@ -24,15 +24,25 @@ def find_service(arguments: Namespace, by: str) -> Target:
     """Returns the stored service, or adds the cluster behind a URL. Raises EngineError."""
     if urls.is_argument(arguments.file):
         kubernetes_choice.apply_options(arguments)
-        return _add_cluster(arguments, by)
+        target = _add_cluster(arguments, by)
+        pods = target.selector.get("kubernetes", {})
+        if arguments.image and arguments.image != pods.get("image") and not pods.get("agents"):
+            print(
+                f"warning: {target.label} doesn't use this image. Set it at {_edit_page(target)}",
+                file=sys.stderr,
+            )
+        return target
     target = _find_stored(arguments.file)
     if given := [f"--{name}" for name in ("context", "image") if getattr(arguments, name)]:
-        page = links.absolute(reverse("targets:edit", args=[target.pk]))
         raise Refused(
             f"Can't use {join(given)}: {target.label} has its own Kubernetes settings.",
-            f"Change them at {page}",
+            f"Change them at {_edit_page(target)}",
         )
     return target
+
+
+def _edit_page(target: Target) -> str:
+    return links.absolute(reverse("targets:edit", args=[target.pk]))
 
 
 def add_ssh_drivers(target: Target, arguments: Namespace, by: str) -> Target:

@@ -2,6 +2,7 @@
 
 import io
 import re
+import textwrap
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -44,7 +45,64 @@ def rewrite(text: str, wanted: Any, normalize: Callable[[Any], Any] = lambda doc
             result = _put_back(remarks, text, edited)
             if normalize(load(result)[0]) == wanted:
                 return result
-    return "".join(f"{remark.text.strip()}\n" for remark in remarks if remark.text) + dump(wanted)
+    return dump_below_comments(text, wanted)
+
+
+def find_comments(text: str) -> list[str]:
+    """Returns the comments of the YAML, or none if it can't be read."""
+    try:
+        return [remark.text.strip() for remark in _find_remarks(text) if remark.text]
+    except yaml.YAMLError:
+        return []
+
+
+def dump_below_comments(text: str, wanted: Any) -> str:
+    """Returns new YAML for `wanted` that begins with all comments of `text`."""
+    return "".join(f"{comment}\n" for comment in find_comments(text)) + dump(wanted)
+
+
+def nest_as_item(text: str, wanted: Any) -> str:
+    """Returns `wanted` as an item of a list, with the comments of `text`. It can stand beside any other item."""
+
+    def nest(whole: str) -> str:
+        start = re.match(r"(?: *(?:#.*)?\n)*", whole).end()  # type: ignore[union-attr]  # it always matches
+        above = textwrap.dedent(whole[:start]).lstrip("\n")
+        return f"{above}- {textwrap.indent(whole[start:].rstrip(), '  ')[2:]}\n"
+
+    item = nest(rewrite(text, wanted))
+    with suppress(BadInput, yaml.YAMLError):
+        has_anchor = any(isinstance(token, yaml.AnchorToken) for token in yaml.scan(item, yaml.SafeLoader))
+        if load(item)[0] == [wanted] and not has_anchor:
+            return item
+    return nest(dump_below_comments(text, wanted))
+
+
+def cut_item(text: str, line: int) -> str:
+    """Returns the item of a list that begins at this line, with the comments above it, as a document of its own.
+
+    The result is empty for an item within brackets.
+    """
+    rows, first = text.split("\n"), line - 1
+    while first and not (has_dash := re.match(r" *-( |$)", rows[first])) and _is_before_keys(rows[first - 1]):
+        first -= 1
+    if not (first and has_dash):
+        return ""
+    column, top, end = rows[first].index("-"), first, first + 1
+    while top and re.match(rf" {{0,{column}}}#", rows[top - 1]):
+        top -= 1
+    for i in range(first + 1, len(rows)):
+        if rows[i][: column + 1].isspace() and rows[i].strip():
+            end = i + 1
+        elif rows[i].strip()[:1] not in ("", "#"):
+            break
+    own = [rows[first].replace("-", " ", 1), *rows[first + 1 : end]]
+    above = [row.strip() for row in rows[top:first]]
+    return "\n".join([*above, *(re.sub(rf"^ {{0,{column + 2}}}", "", row) for row in own), ""])
+
+
+def _is_before_keys(row: str) -> bool:
+    """Returns whether the line has at most a dash and a comment."""
+    return bool(re.fullmatch(r" *-? *(#.*)?", row))
 
 
 def _edits(text: str, originals: tuple[Any, ...], wanted: Any) -> Iterator[str]:

@@ -39,7 +39,7 @@ def apply(
     """
     described = file.load(text, environ, environment.strip())
     with transaction.atomic():
-        tried = _store(trial := Changes(described, by, prune), force)
+        tried = _store(trial := Changes(described, text, by, prune), force)
         transaction.set_rollback(True)
     forget(hidden.Known)
     tried.refuse_nodes_of_other_environments()
@@ -50,7 +50,7 @@ def apply(
             with trial.locate_errors(where):
                 examined.enter_context(nodes.examined(force=allow_unreachable))
         with transaction.atomic():
-            _store(changes := Changes(described, by, prune), force)
+            _store(changes := Changes(described, text, by, prune), force)
             for where, nodes in tried.node_changes:
                 with trial.locate_errors(where):
                     started.callback(release, start(nodes.described, nodes.known))

@@ -21,7 +21,9 @@ from engine.assessment.lists import selection
 from engine.assessment.lists.file import Saved
 from engine.assessment.plan_parts import Place
 from engine.errors import BadInput, Problem
+from engine.formats import document
 from engine.formats.json_object import Json
+from engine.formats.yaml_rewriting import cut_item, dump_below_comments, find_comments
 
 LISTED = ListedTest.State.LISTED
 
@@ -138,18 +140,40 @@ def _save_experiment(
     before = stored.experiment_document(row) if row else None
     data = Secrets(before or {}, name).restore(saved.document)
     was_listed = row and row.tests.filter(test_list=test_list, state=LISTED).exists()
-    if row is None or normalize(data) != before or names_deleted:
+    source = _cut_commented_text(changes, saved)
+    comments = sorted(find_comments(stored.experiment_text(row))) if row else []
+    has_new_comments = bool(source) and sorted(find_comments(source)) != comments
+    if row is None or normalize(data) != before or names_deleted or has_new_comments:
         if row:
             refuse_unless_editable(row.target)
         row = save_experiment(
-            data, by=changes.by, instance=row, environment=environment.name, application=test_list.entry
+            data,
+            by=changes.by,
+            instance=row,
+            source=source,
+            environment=environment.name,
+            application=test_list.entry,
         )
         changes.note_saved("experiment", name, before, stored.experiment_document(row))
+        if before and has_new_comments:
+            changes.made[-1].details.append("comments")
     if not was_listed:
         editing.add_experiment(test_list, row, changes.by)
         if before:
             changes.made.append(Change("add", "test", name))
     return editing.test_of_experiment(test_list, row)
+
+
+def _cut_commented_text(changes: Changes, saved: Saved) -> str:
+    """Returns the experiment's part of the file, or "" if that has no comment. The stored comments then stay."""
+    text = cut_item(changes.text, line) if (line := changes.file.lines.get(saved.where)) else ""
+    if not find_comments(text):
+        return ""
+    try:
+        document.load(text)
+    except BadInput:  # it has an alias of another part
+        return dump_below_comments(text, {})
+    return text
 
 
 def _save_schedule(changes: Changes, test_list: ListOfTests) -> None:

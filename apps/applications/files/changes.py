@@ -29,6 +29,7 @@ class Changes:
     """One pass over a file, in a transaction. `notes` say what differs from the file, or may not work."""
 
     file: ApplicationFile
+    text: str  # of the file
     by: By
     prune: bool
     made: list[Change] = field(default_factory=list)

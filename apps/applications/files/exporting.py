@@ -10,12 +10,14 @@ from apps.applications.files.secrets import STORED, Secrets, variable_name
 from apps.applications.lookup import Application
 from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.assessments.lists.proposals import place_of
+from apps.experiments.models import Experiment
 from engine.assessment import questions
 from engine.assessment.lists import file, variables
 from engine.assessment.plan_parts import registered_name
 from engine.experiment import objectives
 from engine.formats import document
 from engine.formats.json_object import Json
+from engine.formats.yaml_rewriting import find_comments, nest_as_item
 from engine.target.connection import DESTINATIONS
 from engine.target.destination import Destination
 
@@ -48,10 +50,8 @@ def export(application: Application) -> str:
                     service.setdefault("journeys", []).append(aims.replace(hidden, [owner]))
                 else:
                     left_out += 1
-        experiments = [
-            aims.replace(Secrets(stored.experiment_document(each), each.name).hidden, [each.name])
-            for each in filter(None, (test.experiment for test in tests))
-        ]
+        items = [document.dump([each]) for each in variables.escape(_questions_to_write(tests))]
+        items += [_write_experiment(test.experiment, aims) for test in tests if test.experiment]
         schedule = stored.schedule_document(test_list.schedule) if test_list.is_scheduled else {}
     environment = entry.environment.name
     top = {"name": entry.application_name, "environment": environment, "target": entry.name}
@@ -60,12 +60,19 @@ def export(application: Application) -> str:
         {variables.KEY: aims.values and {environment: aims.values}},
         {"objectives": limits},
         {"targets": services},
-        {"tests": [*variables.escape(_questions_to_write(tests)), *experiments]},
-        {"schedule": variables.escape(schedule)},
     ]
+    texts = [*map(_dump, sections), "".join(["tests:\n", *items]) if items else ""]
+    texts.append(_dump({"schedule": variables.escape(schedule)}))
     why = "Each needs a service that is deleted, or in another team, environment or application."
     notice = f"# Left out: {left_out:,} of its tests and journeys. {why}\n" if left_out else ""
-    return "\n".join([HEADER + notice, *filter(None, map(_dump, sections))])
+    return "\n".join([HEADER + notice, *filter(None, texts)])
+
+
+def _write_experiment(experiment: Experiment, aims: "_Aims") -> str:
+    """Returns it as an item of `tests`, with its comments."""
+    hidden = Secrets(stored.experiment_document(experiment), experiment.name).hidden
+    wanted, text = aims.replace(hidden, [experiment.name]), stored.experiment_text(experiment)
+    return nest_as_item(text, wanted) if find_comments(text) else document.dump([wanted])
 
 
 def _dump(section: Json) -> str:

@@ -1,5 +1,6 @@
 """The stored parts of an application, in the form that its file has. They still have their sealed secrets."""
 
+import re
 from collections.abc import Collection
 from typing import Any
 
@@ -9,7 +10,7 @@ from apps.accounts.visibility import all_that_is_seen
 from apps.applications import lookup
 from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.experiments.models import Experiment
-from apps.experiments.services import normalize
+from apps.experiments.services import export_experiment, normalize
 from apps.journeys import services as journeys
 from apps.journeys.models import Journey
 from apps.schedules.models import Schedule
@@ -18,9 +19,11 @@ from apps.targets.services import complete
 from engine import drivers
 from engine.assessment import questions
 from engine.assessment.lists import file
+from engine.credentials import SEALED
 from engine.experiment import objectives
 from engine.formats import units
 from engine.formats.json_object import Json
+from engine.formats.yaml_rewriting import find_comments
 from engine.parameters import dump
 from engine.target import Target as EngineTarget
 
@@ -84,6 +87,15 @@ def experiment_document(experiment: Experiment) -> Json:
     with all_that_is_seen():
         assert experiment.current
         return dict(normalize(experiment.current.present_document))
+
+
+def experiment_text(experiment: Experiment) -> str:
+    """Returns its YAML. A secret that was sealed within a comment is left out."""
+    with all_that_is_seen():
+        text = export_experiment(experiment)
+    for comment in find_comments(text):
+        text = text.replace(comment, re.sub(rf"{SEALED}[\w=-]+", "…", comment))
+    return text
 
 
 def tests_within(test_list: ListOfTests, services: Collection[Target]) -> tuple[list[ListedTest], int]:

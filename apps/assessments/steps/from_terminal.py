@@ -1,21 +1,24 @@
 """Stores the assessments that were made in a terminal on this host, if the dashboard has their services.
 
 Each run passes through the same transitions as a worker's. No service is added or changed.
+Why an assessment was not stored is in the audit log, and above the list of assessments.
 """
 
 import logging
 import os
 import shutil
+import time
 from contextlib import closing
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from django.db import DatabaseError, transaction
+from django.db import Error, transaction
+from django.utils import timezone
 
 from apps import sites
 from apps.accounts.models import Team
-from apps.accounts.visibility import everything
+from apps.accounts.visibility import everything, is_limited
 from apps.assessments import course, services
 from apps.assessments.models import Assessment, Attempt
 from apps.assessments.planning import Planned
@@ -34,12 +37,17 @@ from engine import state as files
 from engine.assessment import NotTested, Plan
 from engine.assessment.commands import handover
 from engine.assessment.commands.handover import Handover
+from engine.errors import EngineError, Refused
 from engine.experiment import Experiment
 from engine.experiment.objectives import Objectives
 from engine.records import events
 
 TRIGGER = "terminal"
 STOPPED = "Stopped in the terminal."
+RETRY_FOR = 900.0  # seconds after the first error of the database or the disk
+SHOWN_FOR = timedelta(days=2)
+MAX_SHOWN = 5
+KIND = "terminal assessment"  # in the audit log
 
 State = Assessment.State
 log = logging.getLogger(__name__)
@@ -53,25 +61,62 @@ def tick() -> None:
         return
     with closing(lock), everything():
         for path in handover.list_unread_files(state):
-            try:
-                if not _store(Handover.from_dict(files.read(path))):
-                    return
-            except DatabaseError:
-                raise  # the next tick tries again
-            except Exception:  # one unreadable file must not keep the others out
-                log.exception("Can't store the assessment in %s", path)
+            if not _store_or_refuse(path):
+                return
             files.remove(path)
+            path.with_suffix(".failed").unlink(missing_ok=True)
+
+
+def list_refusals() -> list[Entry]:
+    """Returns the recent assessments that were not stored. They belong to no team, so few readers see them."""
+    recent = Entry.objects.filter(action=Entry.Action.REFUSED, kind=KIND, at__gt=timezone.now() - SHOWN_FOR)
+    return [] if is_limited() else list(recent[:MAX_SHOWN])
+
+
+def _store_or_refuse(path: Path) -> bool:
+    """Stores the assessment in this file, or records why it can't. Returns False if a later tick must try again."""
+    name, by = "an unknown service", ""
+    try:
+        given = Handover.from_dict(files.read(path))
+        name, by = given.plan.entry, given.origin.by
+        return _store(given)
+    except (Error, OSError) as error:
+        log.exception("Can't store the assessment in %s", path)
+        if not (mark := path.with_suffix(".failed")).exists():
+            mark.touch()
+        if time.time() - mark.stat().st_mtime < RETRY_FOR:
+            return False
+        part = "disk" if isinstance(error, OSError) else "database"
+        why = f"The {part} kept failing. See the worker's log."
+    except EngineError as error:
+        why = str(error)
+    except Exception:  # one unreadable file must not keep the others out
+        log.exception("Can't store the assessment in %s", path)
+        why = "Its files can't be read. Use the same release for the command and the dashboard."
+    record(Entry.Action.REFUSED, KIND, name, {"reason": [None, why]}, by=by)
+    return True
 
 
 def _store(given: Handover) -> bool:
-    """Stores the runs that the dashboard lacks. Returns False if that must wait until another run has ended."""
+    """Stores the runs that the dashboard lacks. Raises Refused.
+
+    Returns False if that must wait until another run has ended.
+    """
     entry = _find_entry(given)
     if entry is None:
-        log.info("An assessment of %s in a terminal had other services than the dashboard.", given.plan.entry)
-        return True
+        raise Refused(
+            "No environment and team has all its services with the same names and addresses.",
+            "Add them with `chaosboard apply`, and assess again.",
+        )
     assessment = _find_or_add_assessment(given, entry)
-    if assessment.resumed_by or assessment.state != State.STOPPED:  # the dashboard has continued it
-        return True
+    if assessment.resumed_by or assessment.active:
+        raise Refused(f"The dashboard has meanwhile resumed assessment {assessment.pk}.")
+    if assessment.state == State.DONE:
+        if assessment.attempts.count() >= len(given.steps):  # it is stored already
+            return True
+        course.extend(assessment)  # as `--continue` did
+        assessment.before_continue = None
+        assessment.save()
     stored_until = assessment.attempts.values_list("run__finished_at", flat=True).last()
     for name, step in given.steps.items():
         folder = state_directory() / "runs" / name

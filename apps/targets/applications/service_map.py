@@ -5,6 +5,7 @@ from functools import cached_property
 
 from apps.targets.dependencies import complete, dependencies, dependent_keys
 from apps.targets.models import Target
+from apps.targets.names import find_used_services
 from engine.target import WORKER
 
 
@@ -82,6 +83,9 @@ def with_workers(service: Target) -> list[Target]:
     """The service, all that it depends on, the workers that share any of those, and what these depend on."""
     own = [service, *dependencies(service)]
     workers = list(complete().filter(kind=WORKER, depends_on__in=own).distinct())
+    if any(worker.environment_id != service.environment_id for worker in workers):
+        used = find_used_services(service.environment.name)
+        workers = [worker for worker in workers if worker.pk in used]
     return list(dict.fromkeys([*own, *workers, *(row for worker in workers for row in dependencies(worker))]))
 
 

@@ -24,6 +24,7 @@ from engine import ROOT, credentials
 from engine.assessment.lists import file
 from engine.errors import BadInput
 from engine.experiment import sizes
+from engine.formats.yaml_rewriting import find_comments
 from tests.apps.applications.conftest import perform, states_of
 from tests.apps.assessments.conftest import client_of
 from tests.support.rows import factories
@@ -143,6 +144,42 @@ def test_a_file_with_an_error_changes_nothing(db, old, new, error):
     assert snapshot() == before
 
 
+COMMENTED = """\
+  # Asked for by the review of 3 May
+  - name: sale  # the busiest hour
+    target: db
+    steady_state: [{probe: memory}]
+    # Longer than the pool's timeout
+    faults: [{for: 1s, pause: {nodes: [a]}}]
+    # More to come
+"""
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        COMMENTED,
+        COMMENTED.replace("- name: sale  # the busiest hour", "- # the busiest hour\n    name: sale"),
+        COMMENTED.replace("target: db", "target: *db"),
+        COMMENTED.replace("target: db", "target: &own db"),
+    ],
+)
+def test_the_comments_of_an_experiment_reach_the_dashboard_the_export_and_production(staging, written):
+    def comments_in(environment):
+        return sorted(
+            find_comments(
+                Experiment.objects.get(name="sale", target__environment__name=environment).current.text
+            )
+        )
+
+    text = FILE[: FILE.index("  - name: sale")].replace("service: db", "service: &db db")
+    text += f"{written}# Of the schedule\nschedule: weekdays at 9:30\n"
+    assert changes_of(text) == ["change experiment sale"]
+    assert changes_of(text) == changes_of(FILE) == changes_of(export()) == []
+    changes_of(export(), PRODUCTION, environment="production")
+    assert comments_in("staging") == comments_in("production") == sorted(find_comments(COMMENTED))
+
+
 def test_only_prune_removes_what_the_file_lacks(staging):
     text = re.sub(r"(?s)  - name: cache.*tests:", "tests:", FILE[: FILE.index("  - name: sale")])
     text = re.sub(r"    optional.*\n|    look_every.*\n|restart.*\n|, cache|hanging, ", "", text)
@@ -171,7 +208,7 @@ def test_a_question_has_the_consent_of_its_plan(staging):
 def test_an_export_has_no_secret(staging, admin_client, settings):
     settings.CHAOSBOARD_COMMANDS = ["redis-cli"]
     probe = "{command: {command: [redis-cli, -a, fourth-secret], env: {API_TOKEN: fifth-secret}}}"
-    text = FILE.replace("probe: memory", f"probe: {probe}")
+    text = FILE.replace("probe: memory}]", f"probe: {probe}}}]  # with fifth-secret")
     changes_of(text.replace("user: shop", "user: shop, path: '/health?token=sixth-secret'"))
     text = admin_client.get(f"/applications/{staging.pk}/yaml/").text
     assert text == export()

@@ -1,14 +1,18 @@
 """What a terminal on the dashboard's host shares with it: assessments, and exported experiments."""
 
+import errno
 import json
+import os
 import sys
 import time
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from django.core.management import CommandError, call_command
+from django.db import OperationalError
 from django.test import Client
 
 from apps.accounts.models import Team
@@ -22,8 +26,11 @@ from chaosboard.management.commands import run_experiment
 from engine import state as files
 from engine.assessment import Options, Plan
 from engine.assessment.commands import handover
+from engine.assessment.plan_parts import FullPlan
+from engine.assessment.plans import continuation
 from engine.judge import judge
 from engine.target import Target as Service
+from tests.apps.assessments.conftest import client_of
 from tests.dev.recorded_runs import ASSESSMENT, folders
 from tests.support.rows import factories
 
@@ -95,7 +102,7 @@ def test_an_assessment_appears_with_its_runs_and_findings_and_grows_when_it_is_r
 
 
 def test_it_stays_in_the_terminal_unless_one_team_has_all_its_services(
-    state: Path, given: handover.Handover
+    state: Path, given: handover.Handover, admin_client: Client
 ) -> None:
     leave(state, replace(given, environment="production"))
     leave(state, replace(given, services=given.services | {"cache": {"addresses": ["127.0.0.1:1"]}}))
@@ -111,6 +118,47 @@ def test_it_stays_in_the_terminal_unless_one_team_has_all_its_services(
         2,
         [],
     )
+    page = admin_client.get("/assessments/").text
+    assert (page.count("No environment and team has all its services"), page.count("t be read")) == (4, 1)
+    assert "Not stored" not in client_of(factories.user("olga")).get("/assessments/").text
+
+
+def test_a_passing_error_is_tried_again_and_a_lasting_one_is_shown(
+    state: Path, given: handover.Handover, admin_client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = KILLS
+    for name in KILLS:
+        write_run(state, name)
+    with monkeypatch.context() as full_disk:
+        full_disk.setattr("os.link", Mock(side_effect=OSError(errno.ENOSPC, "No space left on device")))
+        leave(state, replace(given, steps={first: KILLS[first]}))
+    assert (Run.objects.count(), len(handover.list_unread_files(state))) == (0, 1)
+    from_terminal.tick()
+    assert (Run.objects.count(), from_terminal.list_refusals()) == (1, [])
+
+    monkeypatch.setattr("apps.runs.transitions.finish", Mock(side_effect=OperationalError))
+    os.utime(state / "runs" / second / "result.json")
+    leave(state, replace(given, steps=KILLS))
+    assert from_terminal.list_refusals() == []
+    monkeypatch.setattr(from_terminal, "RETRY_FOR", 0)
+    from_terminal.tick()
+    assert "The database kept failing" in admin_client.get("/assessments/").text
+    assert [path.name for path in (state / handover.FOLDER).iterdir()] == ["lock"]
+
+
+@pytest.mark.slow
+def test_a_continued_assessment_gets_its_full_plan_and_its_further_runs(
+    state: Path, given: handover.Handover
+) -> None:
+    first, second = KILLS
+    kills = tuple(given.plan.step(key) for key in KILLS.values())
+    partial = replace(given.plan, steps=kills[:1], full=FullPlan(kills, (), ()))
+    write_run(state, first)
+    leave(state, replace(given, plan=partial, steps={first: KILLS[first]}, is_done=True))
+    write_run(state, second)
+    leave(state, replace(given, plan=continuation.extended(partial), steps=KILLS, is_done=True))
+    assessment = Assessment.objects.get(state="done")
+    assert (assessment.steps, assessment.steps_done, assessment.attempts.count()) == (2, 2, 2)
 
 
 def test_an_exported_experiment_runs_in_the_dashboard_unless_it_was_edited(

@@ -155,6 +155,8 @@ def test_the_command_stops_what_it_no_longer_waits_for(status_of: Any, monkeypat
         (["file"], False),
         (["missing.yaml", "--only", "shop"], False),
         (["./shop"], False),
+        (["folder/shop"], False),
+        (["staging/shop"], True),
     ],
 )
 def test_a_name_that_is_no_file_goes_to_the_board(

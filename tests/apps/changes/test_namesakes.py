@@ -24,7 +24,7 @@ from apps.runs.models import Run
 from apps.runs.workers import execution
 from apps.schedules.services import save_schedule
 from apps.targets import hidden
-from apps.targets.dependencies import complete, named
+from apps.targets.dependencies import add_dependency, complete, dependents, named
 from apps.targets.models import Environment, Target
 from apps.targets.names import find_service
 from apps.targets.ownership import alert_filter
@@ -133,14 +133,30 @@ def test_a_dependency_on_another_environment_is_never_rebound(db) -> None:
     save("db", "dev")
     assert named("db", "staging") == called
     assert list(save("api", "staging", api, depends_on=["db"]).depends_on.all()) == [called]
-    for name, environment in (("db", "staging"), ("api", "production")):
-        with pytest.raises(BadInput, match=f"would use two services named “{name}”"):
-            save(name, environment)
+    with pytest.raises(BadInput, match="would use two services named “db”"):
+        save("db", "staging")
     with pytest.raises(BadInput, match="several environments"):
         save("web", "qa", depends_on=["db"])
     save("api", "staging", api, depends_on=[])
     own = save("db", "staging")
     assert list(save("api", "staging", api, depends_on=["db"]).depends_on.all()) == [own]
+
+
+@pytest.mark.parametrize(("place", "watched"), [("shared", "staging"), ("production", "production")])
+def test_two_namesakes_can_depend_on_one_shared_service(both, place, watched) -> None:
+    login = save("login", place)
+    shops = {environment: find_service(f"{environment}/shop") for environment in ("staging", "production")}
+    for entry in shops.values():
+        add_dependency(entry, login)
+    assert dependents(login) == [shops[watched]]
+    experiment = save_experiment(factories.document("login"), by="ada")
+    around = surroundings.of_run(experiment.current.to_engine(), login.to_engine(), login)
+    assert [(service.name, service.environment) for service in around.watched] == [("shop", watched)]
+    for environment, entry in shops.items():
+        assessment = perform(assessments.begin(entry, CACHE_DOWN, by="ada"))
+        keys = {service["key"] for service in assessment.involved} - {login.pk}
+        assert environments_of(keys) == {environment}
+        assert "login" in [service["name"] for service in assessment.plan["services"]]
 
 
 def test_a_watched_service_of_another_environment_is_never_rebound(both) -> None:
@@ -302,3 +318,9 @@ def test_an_alert_about_a_namesake_does_not_abort_a_run(both, admin_client) -> N
         assert alert_filter(run.target)(labels) == bool(aborted)
         message = {"alerts": [{"status": "firing", "labels": labels}]}
         assert admin_client.post("/api/v1/alerts", message, "application/json").json()["aborted"] == aborted
+
+
+def test_an_alert_that_names_no_environment_aborts_the_runs_of_both(both, admin_client) -> None:
+    keys = {factories.run(sale(environment), state="running").pk for environment in ("staging", "production")}
+    message = {"alerts": [{"status": "firing", "labels": {"alertname": "Down", "service": "db"}}]}
+    assert set(admin_client.post("/api/v1/alerts", message, "application/json").json()["aborted"]) == keys

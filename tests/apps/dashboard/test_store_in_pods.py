@@ -2,6 +2,7 @@
 
 import io
 from collections import defaultdict
+from unittest.mock import Mock
 
 import pytest
 from django.core.management import call_command
@@ -9,6 +10,7 @@ from django.test import Client
 from django.urls import reverse
 
 from apps.assessments import course, services
+from apps.targets import calls
 from apps.targets.models import Target
 from engine.assessment import Options
 from engine.drivers.kubernetes import driver
@@ -78,6 +80,21 @@ def test_a_busy_api_server_does_not_keep_the_next_run_from_starting(
     monkeypatch.setattr(services.sites, "tick_now", lambda: None)
     assessment = services.begin(target, options, by="admin", prepared=prepared)
     assert [attempt.step for attempt in assessment.attempts.all()] == [step.key]
+
+
+def test_the_command_takes_the_context_and_the_image_for_a_url(
+    stores: Stores, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(agent, "_present", set)
+    with pytest.raises(SystemExit, match="3"):
+        call_command("assess", stores.url("db.shop"), "--context", "unknown", "--dry-run")
+    assert "kubectl config get-contexts" in capsys.readouterr().err
+    monkeypatch.setattr(calls, "save_target", saving := Mock(wraps=calls.save_target))
+    call_command(
+        "assess", stores.url("db.shop"), "--image", "chaosboard:7", "--context", "tests", "--dry-run"
+    )
+    assert saving.call_args_list[0].args[0]["selector"]["kubernetes"]["image"] == "chaosboard:7"
+    assert "db doesn't use this image" in capsys.readouterr().err  # this cluster can't start it
 
 
 def test_the_command_adds_the_store_and_asks_for_its_password(

@@ -322,3 +322,13 @@ def test_a_process_is_found_behind_a_real_sshd(admin_client, home, victim):
         assert f"pid {victim.pid}," in admin_client.get(f"/services/{row.pk}/access/").text
     finally:
         sshd.stop()
+
+
+def test_the_command_saves_ssh_drivers_for_the_allowed_hosts_of_a_stored_service(hosts, capsys):
+    row, words = service(), ("assess", "orders", "--dry-run", "--yes", "--ssh")
+    with pytest.raises(SystemExit, match="3"):
+        call_command(*words)
+    assert ("allow_hosts db1 db2 db3" in capsys.readouterr().err, hosts.contacted) == (True, set())
+    allow(*STORE)
+    call_command(*words)
+    assert drivers(row) == dict.fromkeys(STORE, "ssh")

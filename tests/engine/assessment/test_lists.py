@@ -151,6 +151,15 @@ def test_each_recorded_finding_belongs_to_a_test(name):
     assert all(test.run and test.text for test in failed)
 
 
+def test_the_junit_case_of_a_test_has_its_time_and_the_version():
+    given = {SALE: [replace(PASSED, duration=12.5)], NIGHT: [replace(FAILED, duration=3.0)]}
+    _, found = drive(listed(), given)
+    suites = xml.fromstring(formats.junit(replace(found, target_version="1.4.2")))
+    assert [part.get("time") for part in (suites, *suites.iter("testcase"))] == ["15.5", "12.5", "3"]
+    assert suites.find("*/properties/property").attrib == {"name": "version", "value": "1.4.2"}
+    assert all("Version: 1.4.2" in case[0].text for case in suites.iter("testcase"))
+
+
 def test_the_exports_of_a_list_have_each_test_once():
     plan = listed(DB_DOWN, CACHE_DOWN, Place("api", "gone", "slow"), experiments=("sale", "a | b"))
     unclear = Result(ending="finished", headline="No data")

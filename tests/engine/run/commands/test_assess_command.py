@@ -15,7 +15,7 @@ import pytest
 from engine.__main__ import main
 from engine.assessment import Options, Step, Try
 from engine.assessment.commands import handover
-from engine.assessment.plan_parts import CHECK
+from engine.assessment.plan_parts import CHECK, FullPlan
 from engine.assessment.plans import planning
 from engine.assessment.signs import tipping
 from engine.drivers.process import Process
@@ -124,6 +124,7 @@ def test_a_dry_run_plans_for_nodes_that_it_does_not_start(
         ),
         (json.dumps({**GUARDED, "abort_when": [{"journey": "ordr", **LIMIT}]}), [], "did you mean 'order'"),
         (None, ["--json", "none/out.json"], "--json: Can't write none/out.json"),
+        (None, ["--pdf", "out.pdf"], "Use `chaosboard assess`"),
         (None, ["--baseline", "app.yaml"], "app.yaml"),
         (None, ["--only", "simm"], "did you mean 'sim'"),
         (None, ["--wait", "5"], "--wait: "),
@@ -428,3 +429,17 @@ def test_an_application_that_never_worked_is_told_once_and_not_as_one_to_resume(
     assert said.count(REFUSED.ending_reason) == 2  # at its step, and in the conclusion
     assert "The application failed before any fault. Fix that, and assess again." in said
     assert "Resume" not in said
+
+
+def test_continue_runs_the_steps_that_were_left_out(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    whole = small_plan()
+    _, tries = driven(whole)
+    partial = replace(whole, steps=whole.steps[:1], full=FullPlan(whole.steps, (), whole.repairs))
+    replay(monkeypatch, tries)
+    monkeypatch.setattr(assess_command, "_plan", lambda *_, **__: partial)
+    assert (assess(), assess("--resume"), len(tries)) == (0, 0, 1)
+    assert (assess("--continue"), tries) == (0, [])
+    assert assess("--continue") == 3
+    assert "no further step can run" in capsys.readouterr().err
