@@ -1,7 +1,6 @@
 """Reads and checks the document of a service, with the keys that only the board knows."""
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any, TypedDict
 
 from apps.accounts import teams
@@ -13,11 +12,11 @@ from apps.targets.models import Target
 from apps.targets.names import find_row, services_in
 from engine import probes
 from engine.assessment.lists.file import BOARD_KEYS
+from engine.drivers.shared.host_nodes import fill_process_ports
 from engine.errors import BadInput, Problem
 from engine.experiment import objectives
 from engine.formats import units
-from engine.host.processes import is_local
-from engine.target import TARGET_KEYS, Node, split_address, why_too_many_nodes
+from engine.target import TARGET_KEYS, why_too_many_nodes
 from engine.target import Target as EngineTarget
 
 KEYS = set(TARGET_KEYS)
@@ -108,7 +107,7 @@ def read(data: object, instance: Target | None) -> tuple[EngineTarget, OwnFields
         problems += error.problems
     if problems or described is None:
         raise BadInput(problems)
-    return replace(described, nodes=tuple(map(_with_port, described.nodes))), own
+    return fill_process_ports(described), own
 
 
 def _environment_name(data: Mapping[Any, Any], instance: Target | None) -> str:
@@ -117,24 +116,6 @@ def _environment_name(data: Mapping[Any, Any], instance: Target | None) -> str:
     if instance is not None and given in (None, instance.environment.name):
         return instance.environment.name
     return str(given or "").replace("\x00", "").strip() or "default"
-
-
-def local_port(address: str) -> int | None:
-    """None for an address of another host: a local process at that port would be the wrong one."""
-    try:
-        host, port = split_address(address)
-    except ValueError:
-        return None
-    return port if is_local(host) else None
-
-
-def _with_port(node: Node) -> Node:
-    """A process driver that names no process means the one that listens at the node's address."""
-    params = node.control_params
-    if node.control != "process" or any(map(params.get, ("pid_file", "port", "match", "pid", "command"))):
-        return node
-    port = local_port(node.upstream or node.address)
-    return replace(node, control_params={"port": port, **params}) if port else node
 
 
 def _needed(described: EngineTarget, instance: Target | None) -> tuple[dict[str, Target], list[Problem]]:

@@ -5,9 +5,9 @@ from typing import Any, cast
 from django import forms
 
 from apps.parameters import collect, form_fields, texts
-from apps.targets.documents.reading import local_port
 from apps.targets.models import Node
 from engine.drivers import REGISTRY as DRIVERS
+from engine.drivers.shared.host_nodes import local_port
 from engine.formats.json_object import Json
 from engine.target import MAX_NODES, NodeDocument, urls
 from engine.target import Node as EngineNode

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import psutil
 
@@ -13,7 +13,7 @@ from engine.formats.text import in_order
 from engine.host import processes
 from engine.host.network import listening, ports
 from engine.parameters import param
-from engine.target import Node, nowhere, split_address
+from engine.target import Node, Target, nowhere, split_address
 
 
 @dataclass(frozen=True)
@@ -90,3 +90,25 @@ def _with_ended(found: Iterable[Node], known: Iterable[Node]) -> tuple[Node, ...
     """The nodes in order, also the known ones that ended: nobody can tell here that they are not wanted any more."""
     nodes = {node.name: node.gone() for node in known} | {node.name: node for node in found}
     return tuple(sorted(nodes.values(), key=lambda node: in_order(node.name)))
+
+
+def fill_process_ports(service: Target) -> Target:
+    """A process driver that names no process means the one that listens at the node's address."""
+    return replace(service, nodes=tuple(map(_with_port, service.nodes)))
+
+
+def local_port(address: str) -> int | None:
+    """None for an address of another host: a local process at that port would be the wrong one."""
+    try:
+        host, port = split_address(address)
+    except ValueError:
+        return None
+    return port if processes.is_local(host) else None
+
+
+def _with_port(node: Node) -> Node:
+    params = node.control_params
+    if node.control != "process" or any(map(params.get, ("pid_file", "port", "match", "pid", "command"))):
+        return node
+    port = local_port(node.upstream or node.address)
+    return replace(node, control_params={"port": port, **params}) if port else node

@@ -21,6 +21,7 @@ from engine.assessment.lists.file import ApplicationFile
 from engine.assessment.plan_parts import DEFECTS, FINDINGS, TIPPING_POINT
 from engine.assessment.plans.plan_scope import probe_of
 from engine.drivers.shared import backends
+from engine.drivers.shared.host_nodes import fill_process_ports
 from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment, sizes
 from engine.experiment.objectives import Objectives, strictest
@@ -84,7 +85,7 @@ class Described:
             anchored(
                 replace(s, connection=s.connection.over(found.connection)) if s.name == found.target else s
             )
-            for s in map(backends.pinned, found.targets)
+            for s in map(backends.pinned, map(fill_process_ports, found.targets))
         )
         journeys = tuple(journey.to_dict() for journey in found.journeys)
         return cls(found.target, services, journeys, found, application, command)
