@@ -25,12 +25,15 @@ from apps.assessments.planning import Planned
 from apps.assessments.steps import experiments
 from apps.audit.log import record
 from apps.audit.models import Entry
+from apps.experiments.models import ExperimentVersion
+from apps.experiments.services import normalize
 from apps.runs import transitions
 from apps.runs.injections import state_directory
-from apps.runs.models import Run
+from apps.runs.models import LIST_RUN, Run
 from apps.runs.scoring import metrics
 from apps.runs.visibility.involved import of_services
 from apps.runs.workers import execution
+from apps.targets.applications import objectives
 from apps.targets.models import Target
 from apps.targets.services import complete
 from engine import state as files
@@ -123,7 +126,7 @@ def _store(given: Handover) -> bool:
         if not (folder / "result.json").exists():
             continue
         is_new = stored_until is None or _written_at(folder / "result.json") > stored_until
-        if is_new and not _store_run(assessment, step, folder):
+        if is_new and not _store_run(given, assessment, step, folder):
             return False
     with transaction.atomic():
         assessment = course.locked(assessment.pk)
@@ -185,21 +188,21 @@ def _without_other_services(given: Handover) -> Plan:
 
 
 @transaction.atomic
-def _store_run(assessment: Assessment, step: str, folder: Path) -> bool:
+def _store_run(given: Handover, assessment: Assessment, step: str, folder: Path) -> bool:
     """Stores the run whose files are in `folder`. Returns False, and stores nothing, while another run is active."""
-    definition = replace(
-        Experiment.from_dict(files.read(folder / "experiment.json")), targets=(), objectives=Objectives()
-    )
+    recorded = Experiment.from_dict(files.read(folder / "experiment.json"))
+    definition = replace(recorded, targets=(), objectives=Objectives())
     keys = {service["name"]: service["key"] for service in assessment.involved}
     target, by = Target.objects.get(pk=keys[definition.target]), assessment.created_by
     planned = Plan.from_dict(assessment.plan).step(step)
     began, ended = _written_at(folder / "experiment.json"), _written_at(folder / "result.json")
+    saved = _find_saved_version(given, recorded, target) if planned.is_experiment else None
     queued = Run.objects.create(
-        version=experiments.store_step(assessment, planned, definition, target, by).current,
+        version=saved or experiments.store_step(assessment, planned, definition, target, by).current,
         target=target,
         target_document=files.read(folder / "target.json") | {"environment": target.environment.name},
         requested_by=by,
-        trigger=assessment.trigger_of_runs,
+        trigger=f"{LIST_RUN}{assessment.pk}" if saved else assessment.trigger_of_runs,
         target_version=assessment.target_version,
         involved=assessment.involved,
         created_at=began,
@@ -216,6 +219,14 @@ def _store_run(assessment: Assessment, step: str, folder: Path) -> bool:
     Run.objects.filter(pk=run.pk).update(started_at=began, finished_at=ended)
     Attempt.objects.create(assessment=assessment, run=run, step=step)
     return True
+
+
+def _find_saved_version(given: Handover, recorded: Experiment, target: Target) -> ExperimentVersion | None:
+    """Returns the dashboard's own experiment, if it and the objectives are as in the file. Its test then gets the result."""
+    row = target.experiments.filter(name=recorded.name, archived=False).first()
+    version: ExperimentVersion | None = row.current if row else None
+    is_same = version and normalize(version.present_document) == given.experiments.get(recorded.name)
+    return version if is_same and recorded.objectives == objectives.of_service(target) else None
 
 
 def _written_at(file: Path) -> datetime:

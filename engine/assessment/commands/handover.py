@@ -36,6 +36,9 @@ class Handover(JsonObject):
     )
     is_done: bool = False
     reason: str = ""
+    experiments: Annotated[dict[str, Json], "the file's saved ones, by their names"] = field(
+        default_factory=dict
+    )
 
 
 def location(service: Target) -> Json:

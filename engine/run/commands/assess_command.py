@@ -431,6 +431,7 @@ class _Keeper(loop.Keeper):
 
     def describe_assessment(self) -> handover.Handover:
         environment = self.described.application.environment
+        saved = [each.experiment for each in self.described.application.experiments]
         return handover.Handover(
             self.journal.origin or handover.Origin(time.time(), "", Options()),
             self.plan,
@@ -439,6 +440,7 @@ class _Keeper(loop.Keeper):
             {tried.run: tried.step for tried in self.journal.tries if tried.run},
             is_done=self.state == "done",
             reason=self.reason if self.state in ("stopped", "done") else "",
+            experiments={each.name: dict(each.to_document()) for each in saved},
         )
 
     def _refuse_new_risks(self, step: Step) -> None:
