@@ -82,7 +82,7 @@ def cut_item(text: str, line: int) -> str:
 
     The result is empty for an item within brackets.
     """
-    rows, first = text.split("\n"), line - 1
+    rows, first = text.splitlines(), line - 1  # YAML also has other line breaks than \n
     while first and not (has_dash := re.match(r" *-( |$)", rows[first])) and _is_before_keys(rows[first - 1]):
         first -= 1
     if not (first and has_dash):
