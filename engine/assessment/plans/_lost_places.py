@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from engine import kinds
 from engine.assessment import placement
 from engine.assessment.cluster import planning as of_store
-from engine.assessment.cluster.question import WRITES, Store
+from engine.assessment.cluster.question import Store
 from engine.assessment.plan_parts import NotTested, Options, Step, active_limit, question_about, store_key
 from engine.assessment.plans._feasibility import Allow, Feasibility, gap_from_error
 from engine.assessment.plans.plan_scope import Scope
@@ -88,7 +88,7 @@ class LossPlanner:
         if any(service.kind == WORKER for service in hit):  # a broker waits for a dead consumer
             waits += [kinds.of(service.kind).redelivery for service in self.scope.services]
         longest = max(FAILOVER, math.ceil(max(waits) + RECONNECT))
-        until = Until(LEAST, recovered=True, writes=WRITES if self.store else 0)
+        until = Until(LEAST, recovered=True)
         kill = Asking("kill", {"nodes": [place.word], "keep_down": True}, 2 * LEAST, longest, until)
         return LostPlace().keep_for_rto([[kill]], self.options)[0][0]
 

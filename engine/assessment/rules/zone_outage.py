@@ -52,7 +52,7 @@ class ZoneOutage(Rule):
         if spots := _weak_spots(observation, place):
             names = text.join([spot.service for spot in spots])
             return NotMeasured(
-                f"{text.capitalize(str(place))} held {_shares(spots)}, but no measured request needed that",
+                f"{text.capitalize(str(place))} held {_shares(spots)}, but no measured request needed that.",
                 f"Add a journey with a data check that needs {names}, or mark the dependency as optional.",
                 is_inconclusive=True,
             )
@@ -119,7 +119,7 @@ def _explain(
     spots, lasted = _weak_spots(observation, place), text.seconds(observation.duration)
     needed = max([FAILOVER_TIME, *(service.failover for service in observation.plan.services)])
     if not spots and observation.duration < needed and observation.has_recovered:
-        reason = f"The outage lasted until {place} was back after {lasted}, too soon for a failover"
+        reason = f"The outage lasted until {place} was back after {lasted}, too soon for a failover."
         return NotMeasured(reason, "Allow longer faults.", is_inconclusive=True)
     sentences, fixes = [f"Losing {place} {harm}, with no recovery in {lasted}"], [spot.fix for spot in spots]
     if spots:

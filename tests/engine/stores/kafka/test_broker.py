@@ -18,7 +18,7 @@ from engine.clients import Failed
 from engine.errors import BadInput, Refused
 from engine.experiment import Experiment, destinations
 from engine.host.network import ports
-from engine.inspection import checks, duties
+from engine.inspection import checks, duties, placement
 from engine.inspection.discovery import described
 from engine.inspection.ports import protocols
 from engine.inspection.sources.processes import PORTS, Processes
@@ -61,7 +61,7 @@ class WithHiddenListener(Kafka):
         settings["listeners"] += f",HIDDEN://127.0.0.1:{self.port}"
         settings["advertised.listeners"] += f",HIDDEN://{HIDDEN}"
         settings["listener.security.protocol.map"] += ",HIDDEN:PLAINTEXT"
-        return settings
+        return settings | {"broker.rack": "rack-7"}
 
 
 @pytest.fixture(scope="module")
@@ -103,6 +103,15 @@ def test_it_logs_in_over_tls_and_refuses_a_wrong_password(cluster: Cluster, mech
     assert inspection.check(Target.from_dict(service(cluster, options=options))).leader == "n1"
     (node,) = checks.unreachable(Target.from_dict(service(cluster, options=options, password="wrong")))
     assert (node.field, node.health) == ("password", "failing")
+
+
+def test_its_rack_is_its_zone_and_it_is_the_only_controller(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(placement, "TIMEOUT", DEADLINE)
+    target = Target.from_dict(service(cluster))
+    assert [node.zone for node in placement.add_reported_zones(target).nodes] == ["rack-7"]
+    assert placement.read_quorum(target, live=True) == (("n1",), 1)
 
 
 def test_each_wrong_setting_is_named(cluster: Cluster) -> None:
