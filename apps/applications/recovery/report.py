@@ -17,8 +17,6 @@ from apps.targets.hidden import as_team_of
 from apps.targets.models import Target
 from engine.formats.json_object import Json
 
-MAX_SHOWN = 300  # runs on a page or on paper. JSON and CSV have all of them.
-
 
 @dataclass(frozen=True)
 class Report:
@@ -70,7 +68,6 @@ class Report:
 def _compose_document(figures: Figures, period: Period) -> Json:
     is_over = figures.end == period.end
     last_day = period.last if is_over else local(figures.end).date()
-    runs = list(tables.runs(figures, period))
     return {
         "application": figures.application,
         "environment": figures.environment,
@@ -88,6 +85,6 @@ def _compose_document(figures: Figures, period: Period) -> Json:
         "incidents": list(tables.incidents(figures, period)),
         "not_covered": list(summary.not_covered(figures, period)),
         "people": list(tables.people(figures, period)),
-        "runs": runs[-MAX_SHOWN:],
+        "runs": list(tables.runs(figures, period)),
         "records": records.records(figures, period),
     }

@@ -15,7 +15,7 @@ function tracesOf({ points, tone, has_line: visible }, c) {
   const x = points.map((point) => point.x)
   const line = { color: c[tone], width: 1.8 }
   const marker = {
-    color: c[tone], line: { color: c[tone], width: points.map((point) => (point.is_failed ? 2 : 0)) },
+    color: c[tone], opacity: 1, line: { color: c[tone], width: points.map((point) => (point.is_failed ? 2 : 0)) },
     symbol: points.map((point) => (point.is_failed ? 'x-thin' : 'circle')),
     size: points.map((point) => (point.is_failed ? 8 : points.length > 60 ? 4 : 7)),
   }
@@ -40,7 +40,7 @@ function draw() {
   Plotly.react(plot, chart.series.toReversed().flatMap((series) => tracesOf(series, c)), {
     ...styleOf(c), hovermode: 'closest', margin: { l: 84, r: room + 16, t: 4, b: 26 },
     xaxis: { ...axisOf(chart.x_ticks, 'x', c), range: [0, chart.days], showgrid: false, ticks: 'outside', tickcolor: c.line },
-    yaxis: { ...axisOf(chart.y_ticks, 'y', c), range: [0, chart.top], ticklabelstandoff: 6 },
+    yaxis: { ...axisOf(chart.y_ticks, 'y', c), range: [0, chart.top], ticklabelstandoff: 6, automargin: true },
     shapes: chart.limits.map(({ from, to, y }) => ({ type: 'line', x0: from, x1: to, y0: y, y1: y, line: { color: c.red, width: 1.3, dash: '5px,4px' } })),
     annotations: named.map(({ name, tone, label_y: y }) => ({
       x: 1, xref: 'paper', xanchor: 'left', xshift: 8, y, showarrow: false, text: plain(shorten(name)), font: { color: c[tone], size: 12 },

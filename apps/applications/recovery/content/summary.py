@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from apps.applications.recovery.content.words import (
     OBJECTIVES,
     day_in_words,
+    is_loss_too_high,
     limit_in_words,
     list_in_words,
 )
@@ -39,26 +40,22 @@ def headline(figures: Figures) -> str:
 
 
 def tiles(figures: Figures) -> list[Tile]:
-    return [_recovery_tile(figures.rto), _loss_tile(figures), _runs_tile(figures), _findings_tile(figures)]
+    return [_recovery_tile(figures), _loss_tile(figures), _runs_tile(figures), _findings_tile(figures)]
 
 
-def _recovery_tile(rto: StateOfObjective) -> Tile:
+def _recovery_tile(figures: Figures) -> Tile:
+    rto, name = figures.rto, "Recovery time (RTO)"
+    if rto.state != NOT_SET:
+        name = f"Recovery time (RTO {limit_in_words('rto', rto.limit)})"
     if rto.worst is None:
         measured = "not measured"
     elif rto.worst == math.inf:
         measured = "a test did not recover"
+    elif rto.worst:
+        measured = f"at most {seconds(rto.worst)} in the latest runs"
     else:
-        measured = (
-            f"at most {seconds(rto.worst)} in the latest runs"
-            if rto.worst
-            else "no outage in the latest runs"
-        )
-    name = (
-        f"Recovery time (RTO {limit_in_words('rto', rto.limit)})"
-        if rto.state != NOT_SET
-        else "Recovery time (RTO)"
-    )
-    return _objective_tile("rto", name, rto, measured)
+        measured = "no outage in the latest runs"
+    return _objective_tile("rto", name, rto, measured, sum(run.meets_rto is False for run in figures.runs))
 
 
 def _loss_tile(figures: Figures) -> Tile:
@@ -70,26 +67,31 @@ def _loss_tile(figures: Figures) -> Tile:
         most = seconds(rpo.worst) if rpo.worst else count(int(writes.worst), "write")
         measured = f"at most {most} in the latest runs"
     else:
-        measured = "none in the latest runs"
+        measured = "none lost in the latest runs"
     given = [each for each in (rpo, writes) if each.state != NOT_SET]
     limits = (f"{'RPO' if each is rpo else 'max'} {limit_in_words(each.key, each.limit)}" for each in given)
     worse = min(given, key=lambda each: (each.state != EXCEEDED, each.state == MET), default=rpo)
-    return _objective_tile("rpo", f"Data loss ({', '.join(limits) or 'RPO'})", worse, measured)
+    name = f"Data loss ({', '.join(limits) or 'RPO'})"
+    return _objective_tile("rpo", name, worse, measured, sum(map(is_loss_too_high, figures.runs)))
 
 
-def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: str) -> Tile:
+def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: str, exceeding: int) -> Tile:
+    """`exceeding` counts the runs of the period that exceeded the objective of their time."""
     if objective.exceeded_in:
-        note = f"in {count(len(objective.exceeded_in), 'test')}, at the end of the period"
-    elif objective.open_in:
-        note = f"not shown by {count(len(objective.open_in), 'test')} · {measured}"
+        notes = [f"in {count(len(objective.exceeded_in), 'test')}, at the end of the period"]
     else:
-        note = measured
-    return Tile(key, name, objective.word, "" if objective.pill == "unknown" else objective.pill, note)
+        notes = [measured]
+        if objective.open_in:
+            notes.append(f"undecided in {count(len(objective.open_in), 'test')}")
+        if exceeding:
+            notes.append(f"exceeded in {count(exceeding, 'run')} of the period")
+    tone = "" if objective.pill == "unknown" else objective.pill
+    return Tile(key, name, objective.word, tone, " · ".join(notes))
 
 
 def _runs_tile(figures: Figures) -> Tile:
     totals, skipped = figures.totals, len(figures.not_covered.skipped)
-    counts = {"failed": totals.failed, "scheduled": totals.scheduled, "more skipped": skipped}
+    counts = {"failed": totals.failed, "scheduled": totals.scheduled, "skipped": skipped}
     return Tile("runs", "Runs", f"{totals.runs:,}", "", _counts_in_words(counts))
 
 
@@ -125,7 +127,7 @@ def not_covered(figures: Figures, period: Period) -> Iterator[str]:
     if gaps.not_run_in_period:
         yield f"Not tested in this period: {', '.join(f'“{test.title}”' for test in gaps.not_run_in_period)}."
     if outdated := [test for test in figures.tests if test.state == states.OUTDATED and test.runs]:
-        yield f"Outdated result: {', '.join(f'“{test.title}”' for test in outdated)}."
+        yield f"Passed, but outdated at the end: {', '.join(f'“{test.title}”' for test in outdated)}."
     if unchecked := [test for test in figures.tests if test.latest and test.latest.lost is None]:
         yield f"Data loss was not checked in {list_in_words(f'“{test.title}”' for test in unchecked)}."
     yield from _skipped_runs(figures, period)

@@ -20,6 +20,7 @@ from engine.records.verdict import Verdict
 IMPACTS = {"errors": "Got errors", "unaffected": "Not affected"}
 ROLLBACKS = {True: "Verified", False: "Not verified", None: "Unknown"}
 TAKEN_OFF = "Taken off the list"
+MAX_RUNS = 300  # on a page or on paper. JSON and CSV have all of them.
 
 
 @dataclass(frozen=True)
@@ -96,7 +97,7 @@ def failures(figures: Figures, period: Period) -> Iterator[Row]:
             if own[0].verdict == Verdict.VIOLATED:
                 series.append((own, next(iter(following), None), isinstance(test, FormerTest)))
     for failed, passed, is_former in sorted(series, key=lambda each: each[0][0].at):
-        last = failed[-1]
+        last, why = failed[-1], words.why_failed(failed[-1])
         if passed:
             after = Cell(f"Passed again {day_and_run(passed.at, passed.run, period)}", url=_run_url(passed))
         else:
@@ -105,18 +106,25 @@ def failures(figures: Figures, period: Period) -> Iterator[Row]:
         yield {
             "Test": Cell(last.title, url=_run_url(last)),
             "Failed": Cell(" to ".join(days), count(len(failed), "run")),
-            "Last failed run": Cell(words.why_failed(last), private_note=last.text),
+            "Last failed run": Cell(why, private_note=last.text if why == words.OTHER_REASON else ""),
             "Afterwards": after,
         }
 
 
 def findings(figures: Figures, period: Period) -> Iterator[Row]:
+    known = [*(test.latest for test in figures.tests if test.latest), *figures.runs]
+    titles = {run.run: run.title for run in known if run.run}
     for finding in sorted(figures.findings, key=lambda finding: finding.state == FIXED):
         back = f"Came back {count(finding.times_back, 'time')}" if finding.times_back else ""
         url = reverse("assessments:finding", args=[finding.id])
         grade = "Risk" if finding.is_risk else capitalize(finding.severity)
+        test = titles.get(finding.found_in or finding.verified_in or 0)
         yield {
-            "Finding": Cell(finding.title, " · ".join(filter(None, [grade, finding.where])), url=url),
+            "Finding": Cell(
+                f"{finding.title} {finding.where}".strip(),
+                f"{grade} · Test: {test}" if test else grade,
+                url=url,
+            ),
             "Found": Cell(day_and_run(finding.found_at, finding.found_in, period), back),
             "Advised fix": Cell(finding.fix.replace("`", "") or NOTHING),
             "Fix verified": _verified_cell(finding, period),
@@ -177,7 +185,7 @@ def _people_cells(run: RunOfTest) -> Row:
 
 
 def runs(figures: Figures, period: Period) -> Iterator[Row]:
-    for run in figures.runs:
+    for run in figures.runs[-MAX_RUNS:]:
         yield {
             "Run": Cell(str(run.run or NOTHING), url=_run_url(run)),
             "Time": Cell(words.time_in_words(run.at, period)),
