@@ -74,7 +74,7 @@ class SignedSummary(Schema):
 
 
 class SignedFilter(Page):
-    application: int | None = Field(None, description="its id")
+    application: int | None = Field(None, ge=1, lt=2**63, description="its id")
 
 
 class SignedReports(Listed):

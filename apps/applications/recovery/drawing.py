@@ -10,7 +10,7 @@ from engine.formats.json_object import Json
 
 WIDTH, HEIGHT = 760, 210
 LEFT, RIGHT, BOTTOM = 86, 230, 22  # the margins, which hold the labels
-MAX_LETTERS = 36  # of a test's name
+MAX_LETTERS = 33  # of a test's name
 DOT, CROSS = "m-1.2 0a1.2 1.2 0 1 0 2.4 0a1.2 1.2 0 1 0 -2.4 0", "m-3.5 -3.5l7 7m0 -7l-7 7"
 
 

@@ -6,9 +6,9 @@ from random import Random
 import pytest
 
 from apps.applications.recovery.files import FILES
-from apps.hours.periods import Period
 from apps.applications.recovery.report import Report
 from apps.applications.recovery.services import sign_report
+from apps.hours.periods import Period
 from apps.runs.models import Run
 from apps.targets.models import Target
 from apps.targets.services import save_target

@@ -80,9 +80,7 @@ def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: 
     if objective.exceeded_in:
         notes = [f"in {count(len(objective.exceeded_in), 'test')}, at the end of the period"]
     else:
-        notes = [measured]
-        if objective.open_in:
-            notes.append(f"undecided in {count(len(objective.open_in), 'test')}")
+        notes = [f"undecided in {count(len(objective.open_in), 'test')}" if objective.open_in else measured]
         if exceeding:
             notes.append(f"exceeded in {count(exceeding, 'run')} of the period")
     tone = "" if objective.pill == "unknown" else objective.pill
