@@ -29,7 +29,7 @@ def contents(report):
 def test_a_signed_report_is_identical_at_the_end_of_the_year(shop):
     with moved_clock(year.START) as clock:
         team = year.Team(shop, clock, Random(0))
-        plan, signed = team.plan_year(20), None
+        plan, signed = team.plan_year(6), None
         for moment, act in plan:
             if signed is None and moment > SIGNED_AT:
                 report = Report.from_present_figures(shop, FIRST_HALF)

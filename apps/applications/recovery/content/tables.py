@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from django.urls import reverse
+from django.utils.text import Truncator
 
 from apps.applications.recovery.content import words
 from apps.applications.recovery.content.words import NOTHING, day_and_run, day_in_words
@@ -20,6 +21,7 @@ from engine.records.verdict import Verdict
 IMPACTS = {"errors": "Got errors", "unaffected": "Not affected"}
 ROLLBACKS = {True: "Verified", False: "Not verified", None: "Unknown"}
 TAKEN_OFF = "Taken off the list"
+MAX_VERSION = 24  # characters, since a version may be a whole commit hash
 MAX_RUNS = 300  # on a page or on paper. JSON and CSV have all of them.
 
 
@@ -193,7 +195,7 @@ def runs(figures: Figures, period: Period) -> Iterator[Row]:
             "Result": Cell(shown(run.verdict), pill=pill(run.verdict)),
             "Recovery time": _recovery_cell(run),
             "Lost data": _loss_cell(run),
-            "Version": Cell(run.version or NOTHING),
+            "Version": Cell(Truncator(run.version).chars(MAX_VERSION) or NOTHING),
             **_people_cells(run),
             "Rollback": Cell(ROLLBACKS[run.is_rolled_back], is_bad=run.is_rolled_back is False),
         }
