@@ -1,6 +1,7 @@
 """Keeps experiments and saved templates in step with the services and nodes that they name.
 
 A rename adds a version with the new names, so that each finished run keeps the version that it ran with.
+So does a service that enters or leaves a zone or host which the experiment loses.
 """
 
 from collections.abc import Callable
@@ -9,38 +10,54 @@ from django.db import transaction
 
 from apps.accounts.visibility import everything
 from apps.experiments.models import Experiment, ExperimentVersion, SavedTemplate
-from apps.targets.documents import references
+from apps.targets.documents import lost_places, references
 from engine.errors import BadInput
 from engine.formats.document import dump, load
 from engine.formats.yaml_edits import replace_values
 
 # Other apps add what must move from a version to the one that differs only in its names.
 ON_RENAME: list[Callable[[ExperimentVersion, ExperimentVersion], None]] = []
+# They add here what follows when the second version hits other services than the first.
+ON_MOVE: list[Callable[[ExperimentVersion, ExperimentVersion], None]] = []
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def follow_names(experiment: Experiment, by: str = "chaosboard") -> ExperimentVersion | None:
-    """Returns the newest version, after adding one if a service or node has been renamed since."""
+    """Returns the newest version, after adding one if a service or node has been renamed or moved since."""
     newest = experiment.current
     if newest and not newest.references:  # the previous release saved it during an upgrade
         experiment.versions.filter(pk=newest.pk).update(references=newest.find_keys())
-    if newest is None or newest.followed().document == newest.document:
+    if newest is None or _is_current(newest):
         return newest
     with transaction.atomic():
         before: ExperimentVersion = Experiment.objects.select_for_update().get(pk=experiment.pk).current
-        document, keys, _ = before.followed()
-        if document == before.document:  # another process was faster
+        if _is_current(before):  # another process was faster
             return before
+        document, keys, _ = before.followed()
         after: ExperimentVersion = experiment.versions.create(
             number=before.number + 1,
             document=document,
-            references=keys,
+            references=references.with_places(keys, document, experiment.target.environment.name),
             text=_rewrite_text(before) or dump(document),
             created_by=by,
         )
-        for move in ON_RENAME:
-            move(before, after)
+        lost = [lost_places.without_names(one.references.get("places", {})) for one in (before, after)]
+        for follow in ON_RENAME if lost[0] == lost[1] else ON_MOVE:
+            follow(before, after)
     return after
+
+
+def _is_current(version: ExperimentVersion) -> bool:
+    return version.followed().document == version.document and not has_moved(version)
+
+
+@everything()  # type: ignore[untyped-decorator]  # it returns Any
+def has_moved(version: ExperimentVersion) -> bool:
+    """Returns whether other services than the version knows have a node now in a zone or host that it loses."""
+    if not (known := version.references.get("places")):
+        return False
+    environment = version.experiment.target.environment.name
+    return bool(lost_places.find_members(version.followed().document, environment) != known)
 
 
 def present_text(version: ExperimentVersion) -> str:

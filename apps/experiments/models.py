@@ -11,10 +11,11 @@ from django.utils.functional import cached_property
 
 from apps.accounts.per_reader import per_reader
 from apps.accounts.visibility import VisibleManager, everything, is_limited, team_of_new_rows
+from apps.targets.documents import lost_places, veiled_documents
 from apps.targets.documents import references as named
-from apps.targets.documents import veiled_documents
 from apps.targets.models import Target, qualified_names
 from engine import experiment as engine_experiment
+from engine.experiment import losses
 from engine.formats.json_object import Json
 
 ASSESSED = "assessment/"  # begins the origin of the archived experiments that assessments make for their runs
@@ -150,11 +151,12 @@ class ExperimentVersion(models.Model):
 
     def save(self, *args: Any, **kwargs: Any) -> None:
         """Binds the names of a new version to the services and nodes that have them, unless it brings its keys."""
-        names = self.fault_names if self._state.adding else set()
         if self._state.adding and not self.references:
             self.references = self.find_keys()
+        with everything():
+            names = self.fault_names if self._state.adding else set()
         super().save(*args, **kwargs)
-        keys = {self.references["services"].get(name): name for name in names}
+        keys = {self.service_keys.get(name): name for name in names}
         for service in Target.objects.filter(pk__in=keys):
             FaultService.objects.create(version=self, target=service, name=keys[service.pk])
 
@@ -187,14 +189,33 @@ class ExperimentVersion(models.Model):
         return named.without_names(self.document, self.references)
 
     def to_engine(self) -> engine_experiment.Experiment:
-        return engine_experiment.Experiment.from_dict(self.document)
+        return engine_experiment.Experiment.from_dict(self._with_lost_services())
+
+    def _with_lost_services(self) -> Json:
+        """Returns the document in which each lost zone or host names the services that this version hits."""
+        document: Json = self.document
+        if not (names := lost_places.names_for_reader(self.references.get("places", {}))):
+            return document
+        return document | {"faults": losses.name_services(document["faults"], names)}
+
+    @property
+    def service_keys(self) -> dict[str, int | None]:
+        """The keys of the services that it names, or that have a node in a zone or on a host that it loses."""
+        lost = self.references.get("places", {}).values()
+        return {
+            name: key for own in (self.references.get("services", {}), *lost) for name, key in own.items()
+        }
+
+    @property
+    def fault_entries(self) -> list[Json]:
+        """The document's faults in the order of a run, with one for each service that a loss hits."""
+        document = self._with_lost_services()
+        return losses.split_entries(document.get("faults") or (), document.get("target", ""))
 
     @property
     def fault_names(self) -> set[str]:
         """The names of the services beside the target that get a fault."""
-        document = self.document
-        names = {fault.get("service") for fault in document.get("faults") or ()}
-        return names - {None, "", document.get("target")}
+        return {fault.get("service", "") for fault in self.fault_entries} - {"", self.document.get("target")}
 
 
 class FaultService(models.Model):

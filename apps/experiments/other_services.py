@@ -8,21 +8,31 @@ from collections.abc import Mapping
 from apps.accounts.visibility import all_that_is_seen, everything, is_limited
 from apps.experiments.models import ExperimentVersion
 from apps.targets import hidden
-from apps.targets.documents import veiled_documents
+from apps.targets.documents import lost_places, veiled_documents
 from apps.targets.models import Target
 from apps.targets.names import keys_in
 from apps.targets.services import named
 from engine.errors import Problem, Refused
 from engine.experiment import Experiment as Definition
+from engine.experiment import losses
 
 ASK = "Ask an administrator."
+
+
+def with_lost_services(definition: Definition, target: Target) -> Definition:
+    """Gives each lost zone or host the services of the application that have a node there. Raises BadInput."""
+    if not definition.has_open_loss:
+        return definition
+    places = losses.open_places(definition.to_document()["faults"])
+    return definition.with_lost_services(lost_places.candidates(target, places))
 
 
 def problems(definition: Definition, target: Target) -> list[Problem]:
     """Returns one for each fault on a service that the present request may not use."""
     reasons = {name: _why_not(name, target) for name in definition.fault_services}
     steps = enumerate(definition.faults)
-    return [Problem(f"faults.{i}.service", why) for i, step in steps if (why := reasons.get(step.service))]
+    found = [Problem(f"faults.{i}.service", why) for i, step in steps if (why := reasons.get(step.service))]
+    return losses.at_entries(found, definition.faults, definition.target)
 
 
 def _why_not(name: str, target: Target) -> str:

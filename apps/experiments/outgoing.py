@@ -1,9 +1,12 @@
 """Faults on the calls that a service makes: the services that they name, and the ways that lead to these calls."""
 
+from contextlib import suppress
+
+from apps.experiments import other_services
 from apps.targets.models import Target
 from apps.targets.services import named
 from engine.drivers.outgoing import way_of
-from engine.errors import Problem
+from engine.errors import BadInput, Problem
 from engine.experiment import Experiment as Definition
 from engine.experiment import destinations
 from engine.formats.text import join
@@ -13,6 +16,8 @@ MAX_ASKED = 10  # nodes whose way the page of a service looks up
 
 def bound(definition: Definition, target: Target) -> Definition:
     """With the services that its faults name in `to` and `service`, as far as the reader sees them."""
+    with suppress(BadInput):  # its plan says that no node is there
+        definition = other_services.with_lost_services(definition, target)
     names = [*destinations.services(definition), *definition.fault_services]
     rows = (named(name, target.environment.name) for name in names)
     return destinations.bound(definition, [row.to_engine() for row in rows if row])

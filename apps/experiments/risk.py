@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import render
 
-from apps.experiments import models, outgoing
+from apps.experiments import following, models, outgoing
 from apps.targets.models import Target as TargetRow
 from engine import kinds
 from engine.clients import REGISTRY as CLIENTS
@@ -99,7 +99,9 @@ def _ends_all(store: Target, steps: Sequence[Step]) -> bool:
 def confirmation_of_saved(request: HttpRequest, saved: models.Experiment, back: str) -> HttpResponse | None:
     if saved.archived or saved.current is None:  # the start is refused
         return None
-    return confirmation(request, outgoing.bound(saved.current.to_engine(), saved.target), saved.target, back)
+    return confirmation(
+        request, outgoing.bound(following.follow_names(saved).to_engine(), saved.target), saved.target, back
+    )
 
 
 def confirmation(

@@ -14,7 +14,7 @@ from django.urls import reverse
 
 from apps import rights
 from apps.accounts.visibility import everything, forget
-from apps.experiments import foreign, newer_versions, other_services, outgoing
+from apps.experiments import following, foreign, newer_versions, other_services, outgoing
 from apps.experiments.models import Experiment, ExperimentVersion, KeptDraft, SavedTemplate
 from apps.rights import By
 from apps.targets import calls, guard_rails
@@ -79,21 +79,30 @@ def check(
         definition = sizes.accept({**document, "target": target.name}, lines)
     if target is None:
         problems.append(Problem("target", why or _no_such_target(definition.target)))
-    elif unusable := other_services.problems(definition, target):
-        problems += _at_their_places(unusable, document)
     else:
-        problems += _problems_of_destinations(definition, target, by) if by is not None else ()
-        impossible = problems_of(outgoing.bound(definition, target), target.to_engine())
-        refused = guard_rails.problems(definition, target.environment)
-        problems += _at_their_places([*impossible, *refused], document)
-        problems += [
-            *_problems_of_watched(definition, target),
-            *outgoing.problems_of_journeys(definition, target),
-        ]
+        problems += _problems_on(target, definition, document, by)
     if problems:
         raise BadInput(Problem(p.where, p.message, documents.line_of(lines or {}, p.where)) for p in problems)
     assert target is not None
     return definition, target
+
+
+def _problems_on(target: Target, written: Definition, document: object, by: By | None) -> list[Problem]:
+    """Returns why the experiment can't run on its registered services."""
+    try:
+        definition = other_services.with_lost_services(written, target)
+    except BadInput as error:
+        return _at_their_places(error.problems, document)
+    if unusable := other_services.problems(definition, target):
+        return _at_their_places(unusable, document)
+    impossible = problems_of(outgoing.bound(definition, target), target.to_engine())
+    refused = guard_rails.problems(definition, target.environment)
+    return [
+        *(_problems_of_destinations(definition, target, by) if by is not None else ()),
+        *_at_their_places([*impossible, *refused], document),
+        *_problems_of_watched(definition, target),
+        *outgoing.problems_of_journeys(definition, target),
+    ]
 
 
 def _problems_of_destinations(definition: Definition, target: Target, by: By) -> list[Problem]:
@@ -128,6 +137,7 @@ def watching(definition: Definition, target: Target) -> Definition:
 
 def planned(definition: Definition, target: Target) -> Plan:
     """Raises BadInput where the experiment is impossible on `target`, or its environment refuses it."""
+    definition = other_services.with_lost_services(definition, target)
     if refused := other_services.problems(definition, target) or guard_rails.problems(
         definition, target.environment
     ):
@@ -319,7 +329,7 @@ def add_version(experiment: Experiment, document: ExperimentDocument, text: str,
 def _has_same_objects(version: ExperimentVersion) -> bool:
     """Whether each of its names still means the service or node that it meant when the version was saved."""
     followed = version.followed()
-    return not followed.lost and followed.document == version.document
+    return not followed.lost and followed.document == version.document and not following.has_moved(version)
 
 
 def free_name(name: str, target: Target) -> str:

@@ -57,7 +57,8 @@ class Drawing:
 
 def draw(experiment: Experiment, plan: Plan) -> Drawing:
     whole = max(float(plan.duration), 0.001)
-    lanes = [_lane(list(steps), whole) for _, steps in groupby(plan.steps, key=_step_of)]
+    entries = (list(steps) for _, steps in groupby(plan.steps, key=lambda s: s.part_of or _step_of(s)))
+    lanes = [_lane(number, steps, whole) for number, steps in enumerate(entries)]
     if experiment.workload:
         lanes.insert(0, Lane("workload", (_bar("load", 0.0, whole, _workload(experiment), whole),)))
     for journey in experiment.journeys:
@@ -103,8 +104,11 @@ def _step_of(planned: PlannedStep) -> str:
     return planned.id.partition(".")[0]
 
 
-def _lane(times: list[PlannedStep], whole: float) -> Lane:
+def _lane(step: int, times: list[PlannedStep], whole: float) -> Lane:
     """The lane of one step with a bar for each injection. Several bars share one label, after the last bar if it fits."""
+    if (part := times[0]).loss:
+        nodes = join([node for each in times for node in each.nodes])
+        return Lane(part.loss, (replace(_bar("fault", part.start, part.end, nodes, whole), step=step),))
     bars = [_bar("fault", t.start, t.end, t.line, whole) for t in times]
     if len(bars) > 1:
         first, last = times[0], times[-1]
@@ -113,7 +117,7 @@ def _lane(times: list[PlannedStep], whole: float) -> Lane:
         )
         bars = [replace(bar, label="", kind="fault") for bar in bars]
         bars[-1] = replace(label, x=bars[-1].x, width=bars[-1].width, title=bars[-1].title)
-    fault, step = times[0].fault, int(_step_of(times[0]).removeprefix("f"))
+    fault = times[0].fault
     return Lane(fault, tuple(replace(bar, step=step) for bar in bars), catalogue.title("faults", fault))
 
 

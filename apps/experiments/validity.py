@@ -26,7 +26,8 @@ MAX_PER_TICK = 50
 def follow_change(change: Change) -> None:
     """Gives new names to what names the changed or deleted service, and checks those experiments again."""
     following.follow_in_templates()
-    experiments = uses.experiments_of(change.key)
+    losing = Experiment.objects.filter(archived=False, versions__references__has_key="places")
+    experiments = list(dict.fromkeys([*uses.experiments_of(change.key), *losing]))
     for experiment in experiments:
         following.follow_names(experiment, change.by)
     check(experiments)
@@ -83,7 +84,7 @@ def _find_problem(version: ExperimentVersion, target: Target) -> str:
 
 def _hide_other_teams(message: str, version: ExperimentVersion, target: Target) -> str:
     """The engine's message may name any service of the document, or its nodes."""
-    named = Target.objects.filter(pk__in=version.references.get("services", {}).values())
+    named = Target.objects.filter(pk__in=version.service_keys.values())
     if any(team != target.team_id for team in named.values_list("team", flat=True)):
         return "It no longer fits its services."
     return message

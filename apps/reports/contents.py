@@ -30,6 +30,7 @@ from engine.judge.headline import details
 from engine.judge.histories.story import story_of
 from engine.judge.recording import faults_of
 from engine.judge.result import LeaderView, Recovery, Result
+from engine.judge.result_parts.fault_result import join_parts
 from engine.judge.users import tiles
 from engine.records.events import Interval, StoredEvent
 from engine.runtime.crash import wording
@@ -319,7 +320,7 @@ def _chart_context(
     recovered, marks = steady_again(result), journeys.marks(result)
     other_services = {*(own.service for own in result.services), *(calls.to for calls in result.calls)}
     tones = colors.tones(run.target, other_services) | {result.target: colors.tone(run.target_id)}
-    labeled = [replace(fault, line=fault.summary or fault.line) for fault in result.faults]
+    labeled = [replace(fault, line=fault.summary or fault.line) for fault in join_parts(result.faults)]
     chart_data = (intervals, labeled, end, recovered, probe_labels(result), result.unmeasured, marks)
     draw = partial(charts, *chart_data, tones=_line_colors(result, tones), users=user_probes)
     return {

@@ -13,7 +13,7 @@ from django.contrib.auth.models import User
 from django.utils import timezone
 
 from apps.accounts.visibility import everything
-from apps.experiments import other_services, outgoing
+from apps.experiments import following, other_services, outgoing
 from apps.experiments.models import ExperimentVersion
 from apps.runs.controls import approvals, restores
 from apps.runs.controls.halt import reconcile
@@ -26,6 +26,7 @@ from engine import state as files
 from engine.errors import Refused
 from engine.experiment.plan import problems_of
 from engine.records.causes import Cause, cause_of
+from engine.target.places import read_place
 
 MAX_QUEUED = timedelta(hours=1)
 TERMINAL_TRIGGERS = ("command", "demo")  # these name an account of the host, and not a user of the dashboard
@@ -101,6 +102,7 @@ def _apply_rules(request: Request) -> None:
     if why := guard_rails.why_not_at(timezone.now(), target.environment):
         raise WrongTime(why, "Try again during those hours.")
     if version:
+        _refuse_other_lost_services(version)
         _refuse_beyond_guard_rails(version, target)
     if request.approved_as is not None:
         approvals.refuse_unapproved(request.approved_as, target.environment, [s.pk for s in services])
@@ -150,6 +152,15 @@ def _refuse_while_halted() -> None:
     if halt := files.halted(state_directory()):
         since = f"{datetime.fromisoformat(halt.at):%-d %b, %H:%M %Z}"
         raise Halted(f"{halt.by} halted all experiments at {since}: {halt.reason}.", "Resume first.")
+
+
+def _refuse_other_lost_services(version: ExperimentVersion) -> None:
+    """Raises Refused if a lost zone or host has no node, or one of a service that the request does not cover."""
+    if following.has_moved(version):
+        raise Refused("Nodes have moved to another zone or host since the request.", "Start it again.")
+    for word, services in version.references.get("places", {}).items():
+        if not services and (place := read_place(word)):
+            raise Refused(place.refusal_for([]).message, "Edit the experiment.")
 
 
 def _refuse_beyond_guard_rails(version: ExperimentVersion, target: Target) -> None:

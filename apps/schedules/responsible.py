@@ -9,6 +9,7 @@ from django.urls import reverse
 
 from apps.accounts.roles import load_roles
 from apps.assessments.lists.models import ListOfTests
+from apps.experiments import outgoing, risk
 from apps.experiments.models import Experiment, ExperimentVersion, FaultService
 from apps.notifications.event_kinds import About, Event
 from apps.notifications.models import Severity
@@ -56,6 +57,23 @@ def stop_schedules_without_user() -> None:
         needs_role = user is not None or schedule.has_account
         if needs_role and (why := gate.why_user_cannot_run(schedule.created_by, user, services)):
             _stop(schedule, why)
+
+
+def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> None:
+    """Turns off the experiment's schedules if a moved node puts data at risk that their users have not seen."""
+    schedules = Schedule.objects.filter(experiment=after.experiment, enabled=True)
+    if not schedules.exists():
+        return
+    target, known = after.experiment.target, {*before.fault_services.values_list("target", flat=True)}
+    joined = {row.name for row in after.fault_services.all() if row.target_id not in known}
+    if not any(target.pk in own.values() for own in before.references.get("places", {}).values()):
+        joined.add(target.name)
+    risks = risk.risks_to_confirm(outgoing.bound(after.to_engine(), target), target)
+    if any(found.store.name in joined for found in risks):
+        for schedule in schedules:
+            _stop(
+                schedule, "A store has moved into the zone or onto the host that is lost, and can lose data."
+            )
 
 
 def _other_services_by_experiment() -> dict[int, list[Target]]:

@@ -19,7 +19,7 @@ from apps.assessments.planning import Planned
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import acting
-from apps.experiments import other_services, outgoing, risk
+from apps.experiments import following, other_services, outgoing, risk
 from apps.experiments.demo_experiments import needs_stopped_demo
 from apps.experiments.models import Experiment
 from apps.hours import cron
@@ -324,7 +324,9 @@ def _start_claimed(slot: Slot, prepared: Planned | EngineError | None, now: date
             raise Refused(PILES_UP)
         if isinstance(prepared, assessing.Busy) and schedule.enabled and now - since <= gate.MAX_QUEUED:
             raise prepared
-        version = None if prepared else schedule.experiment.current
+        version = None if prepared else following.follow_names(schedule.experiment)
+        if schedule.enabled and Schedule.objects.filter(pk=schedule.pk, enabled=False).exists():
+            raise Refused("The schedule was stopped, since nodes have moved.")
         gate.check(
             gate.Request(target, version, trigger, asked_at=time, queued_for=now - since)
         )  # before other runs are aborted for it

@@ -11,6 +11,7 @@ from apps.targets import ownership
 from apps.targets.models import Environment, Target
 from engine.errors import Problem
 from engine.experiment import Experiment
+from engine.faults.shared.loss import Loss
 from engine.formats import units
 from engine.target import Node as EngineNode
 from engine.target import Target as EngineTarget
@@ -27,8 +28,9 @@ OTHER_RULES: list[Callable[[Environment], bool]] = []
 def problems(experiment: Experiment, environment: Environment) -> list[Problem]:
     """What the environment refuses of an experiment."""
     found = []
-    for i, step in enumerate(experiment.faults):
-        if why := why_not_allowed(step.kind, environment):
+    for i, step in enumerate(experiment.entries):
+        kinds = [step.kind, step.fault.part()[0]] if isinstance(step.fault, Loss) else [step.kind]
+        if why := next(filter(None, (why_not_allowed(kind, environment) for kind in kinds)), ""):
             found.append(Problem(f"faults.{i}.{step.kind}", why))
         if why := why_too_long(step.duration, environment):
             found.append(Problem(f"faults.{i}.for", why))

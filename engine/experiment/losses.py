@@ -3,7 +3,7 @@
 These steps are its parts. They are ordinary faults that follow each other in the list, and share their `loss`.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import cast
@@ -14,10 +14,11 @@ from engine.faults import REGISTRY as FAULTS
 from engine.faults import Fault, named
 from engine.faults.shared.loss import Loss
 from engine.formats.json_object import Json
-from engine.formats.text import count, join
+from engine.formats.text import join
 from engine.parameters import build, dump
 from engine.records.causes import Reason, cause_of
 from engine.target import Target
+from engine.target.places import Place
 
 MAX_NAMED = 8  # nodes in a sentence
 
@@ -45,17 +46,41 @@ def _parts_of(step: Step, target: str) -> list[Step]:
 
 def split_entries(entries: Iterable[Json], target: str) -> list[Json]:
     """Does the same as `split` to the `faults` of a document that was accepted."""
-    parts = []
+    return [part for entry in entries for part in _parts_of_entry(entry, target) or [entry]]
+
+
+def _parts_of_entry(entry: Json, target: str) -> list[Json]:
+    if not (step := _loss_in(entry)):
+        return []
+    timing = {key: value for key, value in entry.items() if key != step.kind}
+    return [
+        {**timing, **({"service": part.service} if part.service else {}), part.kind: dump(part.fault)}
+        for part in _parts_of(step, target)
+        if part.loss
+    ]
+
+
+def open_places(entries: Iterable[Json]) -> list[Place]:
+    """Returns the zones and hosts that the `faults` of a document lose without naming the services."""
+    found = (step.fault for step in map(_loss_in, entries) if step)
+    return [loss.place for loss in found if isinstance(loss, Loss) and not loss.services]
+
+
+def name_services(entries: Iterable[Json], by_place: Mapping[str, Sequence[str]]) -> list[Json]:
+    """Returns the `faults` of a document with the services of each open loss. A key is a word such as `zone:a`."""
+    completed = []
     for entry in entries:
-        name = next((key for key in entry if hasattr(named(key), "part")), "")
-        if not (name and entry[name].get("services")):
-            parts.append(entry)
-            continue
-        timing = {key: value for key, value in entry.items() if key != name}
-        for step in _parts_of(Step(0.0, 0.0, name, build(FAULTS.get(name), entry[name])), target):
-            parts.append(timing | ({"service": step.service} if step.service else {}))
-            parts[-1][step.kind] = dump(step.fault)
-    return parts
+        step = _loss_in(entry)
+        if step and isinstance(loss := step.fault, Loss) and not loss.services:
+            entry = entry | {step.kind: dump(loss.with_services(by_place.get(loss.place.word, ())))}
+        completed.append(entry)
+    return completed
+
+
+def _loss_in(entry: Json) -> Step | None:
+    """Returns a step without its times if this entry of `faults` is a loss."""
+    name = next((key for key in entry if hasattr(named(key), "with_services")), "")
+    return Step(0.0, 0.0, name, build(FAULTS.get(name), entry[name])) if name else None
 
 
 def resolve(steps: Sequence[Step], target: str, services: Iterable[Target]) -> tuple[Step, ...]:
@@ -79,6 +104,16 @@ def _by_entry(steps: Sequence[Step]) -> list[list[Step]]:
     return [[step for _, step in group] for _, group in groups]
 
 
+def entry_numbers(steps: Sequence[Step]) -> list[int]:
+    """Returns for each step the position of its entry among the `entries`."""
+    return [i for i, parts in enumerate(_by_entry(steps)) for _ in parts]
+
+
+def first_part(steps: Sequence[Step], step: Step) -> str:
+    """Returns the id of the first part of the loss to which the step belongs, such as `f0`; "" for another fault."""
+    return next((f"f{i}" for i, other in enumerate(steps) if step.loss and other.loss is step.loss), "")
+
+
 def entries(steps: Sequence[Step], target: str) -> tuple[Step, ...]:
     """Returns one step for each entry of the document, so that a loss stands in place of its parts."""
     return tuple(_joined(parts, target) for parts in _by_entry(steps))
@@ -95,7 +130,7 @@ def _joined(parts: Sequence[Step], target: str) -> Step:
 
 def at_entries(problems: Iterable[Problem], steps: Sequence[Step], target: str) -> list[Problem]:
     """Moves each problem of a step to the entry of the document that the step comes from."""
-    origins = [(i, step) for i, parts in enumerate(_by_entry(steps)) for step in parts]
+    origins = list(zip(entry_numbers(steps), steps, strict=True))
     placed = []
     for problem in problems:
         if problem.where.startswith("faults."):
@@ -115,6 +150,4 @@ def notes(steps: Sequence[Step], services: Iterable[Target]) -> list[str]:
     if not any(step.loss and step.loss.place.kind == "zone" for step in steps):
         return []
     names = list(dict.fromkeys(node.name for each in services for node in each.nodes if not node.zone))
-    if len(names) > MAX_NAMED:
-        names[MAX_NAMED:] = [count(len(names) - MAX_NAMED, "more node")]
-    return [f"Nodes without a zone get no fault: {join(names)}."] if names else []
+    return [f"Nodes without a zone get no fault: {join(names, most=MAX_NAMED)}."] if names else []

@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import Iterator, Mapping, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import islice
 
 from engine.drivers.shared import backends as _backends
@@ -40,6 +40,8 @@ class PlannedStep:
     open: str = ""
     measured: bool = True
     service: str = ""  # the target if empty
+    loss: str = ""  # as in `Zone a is lost`, if it is a part of that
+    part_of: str = ""  # the id of the first part of that loss
 
     def to_dict(self) -> events.StepPlan:
         result: events.StepPlan = {
@@ -56,6 +58,8 @@ class PlannedStep:
         }
         if self.service:
             result["service"] = self.service
+        if self.loss:
+            result |= {"loss": self.loss, "part_of": self.part_of}
         return result
 
 
@@ -110,7 +114,11 @@ def plan(experiment: Experiment, target: Target, seed: str = "", leader: str | N
     phases.append(PlannedPhase("recovery", end, end + experiment.recovery.timeout))
     steps: list[PlannedStep] = []
     for i, step in enumerate(destinations.bound(experiment).faults):
-        steps += _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
+        periods = _planned(i, step, step.service_in(target), start, seed, None if step.service else leader)
+        if step.loss:
+            first = losses.first_part(experiment.faults, step)
+            periods = [replace(period, loss=step.loss.place.loss, part_of=first) for period in periods]
+        steps += periods
     installs = tuple(extras.to_install(plug_ins(experiment, target)).values())
     backends = _backends.lines(step.service_in(target) for step in destinations.bound(experiment).faults)
     return Plan(phases[-1].end, tuple(phases), tuple(steps), experiment.watched, installs, tuple(backends))

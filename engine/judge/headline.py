@@ -24,6 +24,7 @@ from engine.judge.result import (
     not_started,
 )
 from engine.judge.result_parts import alert_result, power_result
+from engine.judge.result_parts.fault_result import join_parts
 from engine.records.causes import Cause, aborts, cause_of
 from engine.records.verdict import Judgement, Verdict
 
@@ -214,7 +215,7 @@ def details(result: Result) -> str:
     judged = [*result.expectations, *(c for c in result.checks if c.counted and c.name not in named)]
     passed = sum(judgement.verdict is Verdict.HELD for judgement in judged)
     operations = result.operations
-    parts = [text.count(len(result.faults), "fault")]
+    parts = [text.count(len(join_parts(result.faults)), "fault")]
     if result.expectations:
         parts.append(f"{passed} of {text.count(len(judged), 'expectation')} passed")
     if operations and operations.acknowledged and operations.lost is not None:

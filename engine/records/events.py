@@ -122,6 +122,8 @@ class StepPlan(TypedDict):
     open: Annotated[str, "what is decided only when it begins"]
     measured: Annotated[NotRequired[bool], "whether its effect is measured at the target"]
     service: Annotated[NotRequired[str], "whose nodes it hits; absent for the target"]
+    loss: Annotated[NotRequired[str], "as in `Zone a is lost`, if this is the part of that in one service"]
+    part_of: Annotated[NotRequired[str], "with `loss`, the id of its first part"]
 
 
 class Plan(TypedDict):

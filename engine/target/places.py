@@ -24,6 +24,11 @@ class Place:
         """The selection of its nodes, such as `zone:a`."""
         return f"{self.kind}:{self.name}"
 
+    @property
+    def loss(self) -> str:
+        """The title of its loss, such as `Zone a is lost`."""
+        return f"{self.kind.capitalize()} {self.name} is lost"
+
     def nodes_of(self, service: Target) -> list[Node]:
         return [node for node in service.nodes if self in places_of(node)]
 

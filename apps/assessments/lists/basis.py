@@ -183,7 +183,7 @@ def _has_newer(rows: Iterable[Json], column: str, since: datetime | None) -> boo
 
 @everything()  # type: ignore[untyped-decorator]  # its module is exempt from types
 def _services_with_faults(version: ExperimentVersion) -> set[int | None]:
-    keys = version.references.get("services", {})
+    keys = version.service_keys
     return {keys.get(name) for name in (version.document["target"], *version.fault_names)}
 
 

@@ -12,6 +12,7 @@ from apps.experiments.editor_page.choices import (
     faults_offered,
     needs_destination,
     nodes_offered,
+    places_offered,
     service_of_step,
     takes_destination,
     topologies_offered,
@@ -22,6 +23,7 @@ from engine.faults import REGISTRY as FAULTS
 from engine.faults import named as named_fault
 from engine.inspection import catalogue
 from engine.target import Target as EngineTarget
+from engine.target import places
 
 MAX_OPTIONS = 4  # parameters of a fault that are shown; the others are folded
 MAX_DRAWN = 150  # faults times nodes, 3 at least; with more, the page has the fields of the chosen fault only
@@ -39,6 +41,7 @@ class FaultSteps:
         self._groups = cache(faults_by_group)
         self._reasons = cache(lambda name: faults_offered(service(name), outgoing=True))
         self._nodes = cache(lambda name, now: nodes_offered(service(name), now))
+        self._places = cache(partial(places_offered, target))
         self._topologies = cache(lambda name, now: topologies_offered(service(name), now))
         self._services = {"": target.name} | {name: name for name in beside if name != target.name}
 
@@ -91,13 +94,16 @@ class FaultSteps:
             prefix = f"step-{step}-{kind}"
             self.form.fields.update(parameters.form_fields(FAULTS.get(kind), prefix))
             now = self.draft.values.get(f"{prefix}-nodes", "")
-            self.form.fields[f"{prefix}-nodes"] = forms.ChoiceField(
-                label="nodes",
-                choices=partial(self._nodes, service, now),
-                initial=now or "one",
-                required=False,
-                help_text="Which nodes to hit.",
-            )
+            if f"{prefix}-nodes" in self.form.fields:
+                self.form.fields[f"{prefix}-nodes"] = forms.ChoiceField(
+                    label="nodes",
+                    choices=partial(self._nodes, service, now),
+                    initial=now or "one",
+                    required=False,
+                    help_text="Which nodes to hit.",
+                )
+            else:
+                self._add_place_fields(prefix)
             if takes_destination(kind):
                 to = self.form.fields[f"{prefix}-to"]
                 to.label, to.help_text = (
@@ -124,6 +130,21 @@ class FaultSteps:
         return [
             (group, list(map(choice, sorted(faults, key=order)))) for group, faults in self._groups().items()
         ]
+
+    def _add_place_fields(self, prefix: str) -> None:
+        """Offers the zones and hosts of the application."""
+        for kind in places.KINDS:
+            if field := self.form.fields.get(name := f"{prefix}-{kind}"):
+                names = [place.name for place in self._places() if place.kind == kind]
+                offered = dict.fromkeys(["", *names, self.draft.values.get(name, "")])
+                self.form.fields[name] = forms.ChoiceField(
+                    label=field.label,
+                    choices=[(value, value or "–") for value in offered],
+                    required=False,
+                    help_text=field.help_text
+                    if names
+                    else f"No node has a {kind} yet. Set it in its service.",
+                )
 
     def _add_topology_fields(self, prefix: str, service: str) -> None:
         choices, reasons = self._topologies(service, self.draft.values.get(f"{prefix}-topology", ""))
@@ -188,7 +209,8 @@ class FaultSteps:
             : max(MAX_OPTIONS - len(shown), 0)
         ]
         folded = [field for field in options if field not in shown]
-        has_choice = len(self._services) > 1 and len(self.draft.steps) > 1
+        is_loss = f"step-{step}-{kind}-services" in self.form.fields
+        has_choice = len(self._services) > 1 and len(self.draft.steps) > 1 and not is_loss
         return {
             "fault": self.form[main[0]],
             "to": next((field for field in options if field.name == f"step-{step}-{kind}-to"), None)

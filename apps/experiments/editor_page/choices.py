@@ -6,6 +6,7 @@ from apps import parameters
 from apps.experiments.duties import duties_offered
 from apps.experiments.outgoing import MAX_ASKED
 from apps.targets.dependencies import find_beside
+from apps.targets.documents import lost_places
 from apps.targets.guard_rails import why_not_allowed
 from apps.targets.models import Target as Service
 from apps.targets.services import named
@@ -20,6 +21,7 @@ from engine.inspection.catalogue import Entry
 from engine.probes import REGISTRY as PROBES
 from engine.target import Target
 from engine.target.blast_radius import ROLES, WORDS
+from engine.target.places import Place, places_in
 from engine.target.topology import BY_HAND, KINDS, Topology
 from engine.workloads import REGISTRY as WORKLOADS
 
@@ -50,7 +52,8 @@ def faults_offered(target: Target, *, outgoing: bool = False) -> dict[str, str]:
         why_not_outgoing = getattr(fault, "why_not_outgoing", None) if outgoing else None
         if why_not_outgoing and not all(map(why_not_outgoing, target.nodes)):
             of_nodes = []
-        unsupported = of_nodes[0] if of_nodes and all(of_nodes) else ""
+        hits_others = hasattr(fault, "with_services")  # a lost zone may have no node of this service
+        unsupported = of_nodes[0] if of_nodes and all(of_nodes) and not hits_others else ""
         reasons[name] = unsupported or (why_not_allowed(name, registered.environment) if registered else "")
     return reasons
 
@@ -113,11 +116,18 @@ def nodes_offered(target: Target, now: str) -> Choices:
         choices += [("50%", "half"), ("<=50%", "a random number, up to half")]
     tags = sorted({tag for node in target.nodes for tag in node.tags})
     choices += [(f"tag:{tag}", f"tag {tag}") for tag in tags]
+    choices += [(place.word, str(place)) for place in places_in([target])]
     choices += [(node.name, node.name) for node in target.nodes]
     choices = [(parameters.text([value]), label) for value, label in choices]
     if now and now not in dict(choices):
         choices.append((now, now))
     return choices
+
+
+def places_offered(target: Target) -> list[Place]:
+    """Returns the zones and hosts of the target's application."""
+    row = named(target.name, target.environment)
+    return places_in(lost_places.candidates(row, ()) if row else [target])
 
 
 def topologies_offered(target: Target, now: str) -> tuple[Choices, dict[str, str]]:
@@ -128,7 +138,7 @@ def topologies_offered(target: Target, now: str) -> tuple[Choices, dict[str, str
     texts = [kind for kind in KINDS if kind not in (BY_HAND, "zone-from-zone")]
     names = [node.name for node in target.nodes]
     texts += [f"{kind} {name}" for kind in ("one-alone", "one-way", "bridge") for name in names]
-    tags = sorted({tag for node in target.nodes for tag in node.tags})
+    tags = sorted({tag for node in target.nodes for tag in (*node.tags, node.zone) if tag})
     texts += [f"zone-from-zone {tag}" for tag in tags]
     topologies = [(text, Topology.read(text)) for text in texts]
     choices = [("", "The selected nodes or links")]

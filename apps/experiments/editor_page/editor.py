@@ -7,7 +7,7 @@ from typing import Any, cast
 
 from django.http import QueryDict
 
-from apps.experiments import following, foreign, newer_versions, services
+from apps.experiments import following, foreign, newer_versions, other_services, services
 from apps.experiments._warnings import warnings
 from apps.experiments.editor_page import abort_conditions
 from apps.experiments.editor_page.choices import find_target
@@ -315,6 +315,7 @@ def _retarget(document: ExperimentDocument, service: Target) -> ExperimentDocume
 
 
 def drawing_of(definition: Definition, target: Target) -> Drawing:
+    definition = other_services.with_lost_services(definition, target)
     drawing = draw(services.watching(definition, target), services.planned(definition, target))
     return replace(drawing, notes=tuple(services.plan_notes(definition, target)))
 

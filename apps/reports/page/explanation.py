@@ -14,6 +14,7 @@ from engine.judge.clusters import analysis
 from engine.judge.headline import details, missed, rank_of
 from engine.judge.journey_outcomes import journey_words
 from engine.judge.result import Cause, Fault, Recovery, Result
+from engine.judge.result_parts.fault_result import join_parts
 from engine.records.verdict import Story, Verdict
 
 SAME_MOMENT = 0.5  # seconds
@@ -92,7 +93,7 @@ def _after_early_end(result: Result) -> str:
     figures = "The figures cover only the time until the run stopped"
     if any(fault.state != "clean" for fault in result.faults):
         return figures
-    return f"{'The fault was' if len(result.faults) == 1 else 'All faults were'} rolled back. {figures}"
+    return f"{'The fault was' if len(join_parts(result.faults)) == 1 else 'All faults were'} rolled back. {figures}"
 
 
 def _is_stated(result: Result, reason: str) -> bool:

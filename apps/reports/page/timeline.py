@@ -19,6 +19,7 @@ from engine.formats import text
 from engine.formats.json_object import Json
 from engine.judge.journey_outcomes import journey_words
 from engine.judge.result import Fault, Recovery, Result
+from engine.judge.result_parts.fault_result import join_parts
 from engine.judge.result_parts.recovery_result import LATE
 from engine.judge.users import UNMEASURED, impact_label, recovery_note, severity, users_note
 from engine.records.events import Interval
@@ -114,9 +115,9 @@ def timeline(result: Result, summary: Json, intervals: Sequence[Interval]) -> Ti
         end=end,
         strips=list(map(strip, rows)),
         cluster=cluster,
-        labels=list(_labels(result.faults, end)),
-        windows=scale.windows(result.faults, end),
-        rollbacks=scale.rollbacks(result.faults, end),
+        labels=list(_labels(join_parts(result.faults), end)),
+        windows=scale.windows(join_parts(result.faults), end),
+        rollbacks=scale.rollbacks(join_parts(result.faults), end),
         recovered="" if recovered_at is None or recovered_at > end else f"M{scale.x(recovered_at)} 0v30",
         latency=_line_path(points, scale, top),
         top=f"{top:g} s" if top > 0.9 else f"{top * 1e3:g} ms",

@@ -66,7 +66,9 @@ TABLE: Table = {
     events.Run: Fields("name target kind started_at width plan seed nodes probes watched workload evidence"),
     events.Plan: Fields("duration phases steps watched"),
     events.PhasePlan: Fields("name start end"),
-    events.StepPlan: Fields("id fault line start end reach open measured service", visible="nodes cuts"),
+    events.StepPlan: Fields(
+        "id fault line start end reach open measured service loss part_of", visible="nodes cuts"
+    ),
     events.CutPlan: Fields("from to both by text"),
     events.ProbeSummary: Fields("name kind every tolerance service users", visible="request entry"),
     events.WatchedSummary: Fields("name depends_on called elects"),

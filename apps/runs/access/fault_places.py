@@ -25,7 +25,7 @@ def other_service(version: ExperimentVersion, step: str) -> Target | None:
     with everything():
         if not version.fault_names:
             return None
-        names = {f"f{i}": fault.get("service", "") for i, fault in enumerate(version.document["faults"])}
+        names = {f"f{i}": fault.get("service", "") for i, fault in enumerate(version.fault_entries)}
         name = names.get(step.partition(".")[0], step.removeprefix(STEP_IN))
         row = version.fault_services.filter(name=name).select_related("target").first()
     return row.target if row else None

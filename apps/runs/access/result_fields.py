@@ -43,7 +43,7 @@ TABLE: Table = {
     result.Fault: Fields(
         "id name line state text injected_at healing_at healed_at due_at untested effect own_wait "
         "service ended_by_restart summary untested_cause ended_at started_by_rollback hit_nothing "
-        "mechanism is_graceful needed_rollback",
+        "mechanism is_graceful needed_rollback part_of",
         visible="nodes traffic connections_hit restored demoted",
     ),
     result.Traffic: Fields("of stopped resumed_at after uncertainty"),

@@ -22,7 +22,8 @@ def record_of(run: Run) -> RunRecord | None:
         if not (run.done and run.result):
             return None
         try:
-            experiment = Experiment.from_dict(read(run.directory / "experiment.json") or run.version.document)
+            as_run = read(run.directory / "experiment.json")
+            experiment = Experiment.from_dict(as_run) if as_run else run.version.to_engine()
             recorded = [run.target_document, *(read(run.directory / "watched.json") or ())]
             services = [Target.from_dict(document) for document in recorded]
             names = {each.name for each in services}

@@ -18,7 +18,6 @@ from apps.runs.models import Figures, Run
 from apps.runs.scoring import metrics
 from apps.runs.scoring.certainty import Certainty, certainty
 from engine.errors import EngineError
-from engine.experiment import Experiment
 from engine.formats.json_object import Json
 from engine.judge import recording, users
 from engine.judge.result import Result
@@ -128,7 +127,7 @@ def _measure_users(run: Run, result: Result) -> Result:
             return exact
     rows = run.events.filter(kind__in=("run", "phase", "fault", "interval")).order_by("n")
     events = [Event(*row) for row in rows.values_list("n", "at", "kind", "data")]
-    experiment, target = Experiment.from_dict(run.version.document), Target.from_dict(run.target_document)
+    experiment, target = run.version.to_engine(), Target.from_dict(run.target_document)
     return users.from_events(recording.Recording(run.directory, experiment, target, events), result)
 
 

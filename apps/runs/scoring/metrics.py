@@ -90,5 +90,5 @@ def store(run: Run, result: Result) -> None:
 
 def label_faults(run: Run, experiment: Experiment) -> None:
     """Labels the run with the kinds of its planned faults, by which it can be found."""
-    kinds = sorted({step.kind for step in experiment.faults})
+    kinds = sorted({step.kind for step in (*experiment.faults, *experiment.entries)})
     Label.objects.bulk_create([Label(run=run, sort=Label.Sort.FAULT, name=kind) for kind in kinds])

@@ -39,7 +39,6 @@ from apps.targets.ownership import RunGuard, alert_filter
 from engine import state as files
 from engine import undo
 from engine.errors import EngineError, Refused
-from engine.experiment import Experiment
 from engine.experiment.plan import plug_ins
 from engine.host import locks, reserves
 from engine.judge.result import Result, beyond_headline, not_started
@@ -127,7 +126,7 @@ def _run_experiment(run: Run, recorder: Recorder, perform: Perform) -> Result:
         )
     with everything():  # another team's service may hold the objectives
         limits = objectives.of_service(run.target)
-    experiment = replace(Experiment.from_dict(run.version.document), objectives=limits)
+    experiment = replace(run.version.to_engine(), objectives=limits)
     for adjust in outcomes.BEFORE_RUN:
         experiment = adjust(run, experiment)
     others = other_services.checked(run.version, run.target)

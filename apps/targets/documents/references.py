@@ -3,7 +3,7 @@
 from typing import NamedTuple, TypedDict
 
 from apps.accounts.visibility import everything
-from apps.targets.documents import deleted
+from apps.targets.documents import deleted, lost_places
 from apps.targets.models import Node, Target
 from apps.targets.names import keys_in
 from engine.experiment.names import Renaming
@@ -14,11 +14,12 @@ class Keys(TypedDict, total=False):
     """By the names in the document. `nodes` is by the name of their service first, which is "" for the target.
 
     None stands for a name that meant nothing when the keys were taken. The nodes of a selector have no keys,
-    since they come and go under the same names.
+    since they come and go under the same names. `places` has the services in each lost zone or host.
     """
 
     services: dict[str, int | None]
     nodes: dict[str, dict[str, int]]
+    places: lost_places.Members
 
 
 class Followed(NamedTuple):
@@ -52,7 +53,14 @@ def find_keys(document: Json, environment: str) -> Keys:
     for service, name, key in listed.values_list("target__name", "name", "pk"):
         if (owner := "" if service == document.get("target") else service, name) in words:
             nodes.setdefault(owner, {})[name] = key
-    return {"services": {name: found.get(name) for name in sorted(names)}, "nodes": nodes}
+    keys: Keys = {"services": {name: found.get(name) for name in sorted(names)}, "nodes": nodes}
+    return with_places(keys, document, environment)
+
+
+def with_places(keys: Keys, document: Json, environment: str) -> Keys:
+    """Adds the services that have a node now in a zone or on a host that the document loses."""
+    members = lost_places.find_members(document, environment)
+    return {**keys, "places": members} if members else keys
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
@@ -104,7 +112,8 @@ def follow(document: Json, keys: Keys, *, marks_lost: bool = False) -> Followed:
 def without_names(document: Json, keys: Keys) -> Json:
     """Returns the document with keys in place of names, so that a rename makes no difference."""
     services, nodes = keys.get("services", {}), keys.get("nodes", {})
-    return Renaming(
+    places = {"places": lost_places.without_names(keys["places"])} if "places" in keys else {}
+    return places | Renaming(
         lambda name: f"#{services.get(name) or name}",
         lambda service, word: f"#{key}" if (key := nodes.get(service, {}).get(word)) else word,
     ).apply(document)

@@ -65,6 +65,8 @@ def _called(part: Any) -> Iterator[str]:
     """The services that faults and journeys name."""
     if isinstance(part, dict):
         yield from (name for key in NAMING if isinstance(name := part.get(key), str))
+        if isinstance(lost := part.get("services"), list):
+            yield from (name for name in lost if isinstance(name, str))
         yield from _called(list(part.values()))
     elif isinstance(part, list):
         for inner in part:
@@ -76,6 +78,10 @@ def _renamed(part: Any, names: dict[str, str]) -> Any:
         return [_renamed(inner, names) for inner in part]
     if not isinstance(part, dict):
         return part
+    if isinstance(lost := part.get("services"), list):
+        part = part | {
+            "services": [names.get(name, name) if isinstance(name, str) else name for name in lost]
+        }
     return {
         key: names.get(inner, inner) if key in NAMING and isinstance(inner, str) else _renamed(inner, names)
         for key, inner in part.items()

@@ -1,7 +1,8 @@
 """The part of a result that is about faults. Times are seconds of the run."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
+from math import inf
 from typing import Annotated, Any, Self
 
 from engine.faults import FaultTrait
@@ -66,6 +67,7 @@ class Fault(JsonObject):
     needed_rollback: Annotated[bool, "whether the users' errors or late work lasted until its rollback"] = (
         False
     )
+    part_of: Annotated[str, "for a part of a lost zone or host, the id of its first part; else empty"] = ""
 
     def __post_init__(self) -> None:
         if self.untested and not self.untested_cause:
@@ -94,6 +96,17 @@ class Fault(JsonObject):
     def has(self, traits: FaultTrait) -> bool:
         """Whether its kind has one of these traits. A kind that is no longer installed has none."""
         return bool(named_fault(self.name).traits & traits)
+
+
+def join_parts(faults: Iterable[Fault]) -> list[Fault]:
+    """Returns the faults with one for each lost zone or host, which lasts until the last of its parts is over."""
+    groups: dict[str, list[Fault]] = {}
+    for fault in faults:
+        groups.setdefault(fault.part_of or fault.id, []).append(fault)
+    return [
+        replace(max(parts, key=lambda part: part.healed_at or inf), injected_at=parts[0].injected_at)
+        for parts in groups.values()
+    ]
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from engine.judge.users.basis import PROCESS_CHECKS, UNUSED, basis_of, checks_a_
 from engine.judge.users.clients import with_clients
 from engine.judge.users.totals import measured
 from engine.judge.users.unused_services import request_of, unused_service
-from engine.judge.users.words import is_graceful, words_of
+from engine.judge.users.words import first_part, is_graceful, words_of
 from engine.runtime.clock import NS
 
 
@@ -63,7 +63,12 @@ def _with_users(
     timeouts: Mapping[str, Integers],
 ) -> Result:
     faults = tuple(
-        replace(fault, summary=words_of(run, fault).summary, is_graceful=is_graceful(run, fault))
+        replace(
+            fault,
+            summary=words_of(run, fault).summary,
+            is_graceful=is_graceful(run, fault),
+            part_of=first_part(run, fault),
+        )
         for fault in result.faults
     )
     # Early releases stored only the worst probe of each service, the first one without its name.

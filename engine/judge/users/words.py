@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from engine import faults
-from engine.experiment import Step
+from engine.experiment import Step, losses
 from engine.formats import text
 from engine.judge.clusters.leadership import leaders
 from engine.judge.journey_outcomes import journey_words
@@ -38,10 +38,10 @@ def fault_of(run: Recording, fault: Fault) -> faults.Fault | None:
     return step.fault if step else None
 
 
-def lost_place(run: Recording, fault: Fault) -> str:
-    """Returns the zone or host of whose loss the fault is a part, as in `zone a`, or else ""."""
+def first_part(run: Recording, fault: Fault) -> str:
+    """Returns the id of the first part of the lost zone or host to which the fault belongs, or else ""."""
     step = _step_of(run, fault)
-    return str(step.loss.place) if step and step.loss else ""
+    return losses.first_part(run.experiment.faults, step) if step else ""
 
 
 def _step_of(run: Recording, fault: Fault) -> Step | None:
@@ -92,7 +92,8 @@ def _nodes_of(run: Recording, fault: Fault) -> list[Node]:
 
 
 def words_of(run: Recording, fault: Fault) -> FaultWords:
-    if place := lost_place(run, fault):
+    if (step := _step_of(run, fault)) and step.loss:
+        place = str(step.loss.place)
         return FaultWords(f"{place} lost", f"while {place} was lost", place, True)
     planned = fault_of(run, fault)
     to = planned.destination if planned else None

@@ -17,7 +17,7 @@ export class Orders {
     if (!this.note) return // this user only reads
     const { ledger } = this
     const going = !ledger.over && !ledger.verdict
-    const hurting = [...ledger.faults.values()].filter((fault) => fault.state === 'active').map((fault) => [fault.id, fault.line])
+    const hurting = ledger.entries.filter((fault) => fault.state === 'active').map((fault) => [fault.id, fault.line])
     const choices = ledger.phase === 'recovery' ? [...hurting, ['recovery', 'Recovery timeout']] : hurting
     this.note.hidden = !going || !ledger.run
     this.extend.hidden = !going || !choices.length

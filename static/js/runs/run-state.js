@@ -115,7 +115,7 @@ export class Ledger {
     if (!plan) return
     const phase = (name) => plan.phases.find((item) => item.name === name)
     const step = plan.steps.find((planned) => planned.id === what)
-    if (step) step.end += seconds
+    for (const part of plan.steps) if (part === step || (step?.part_of && part.part_of === step.part_of)) part.end += seconds
     const [fault, recovery] = [phase('fault'), phase('recovery')]
     const moved = step && fault ? Math.max(step.end - fault.end, 0) : 0
     if (fault) fault.end += moved
@@ -156,9 +156,20 @@ export class Ledger {
     })
   }
 
+  /** The faults with one for each lost zone or host. The part that is furthest from its end stands for it. */
+  get entries() {
+    const entries = new Map()
+    for (const fault of this.faults.values()) {
+      const key = fault.part_of || fault.id
+      const other = entries.get(key)
+      if (!other || (other.to !== null && (fault.to ?? Infinity) > other.to)) entries.set(key, { ...fault, line: fault.planned?.loss ?? fault.line })
+    }
+    return [...entries.values()]
+  }
+
   /** The fault windows up to now. */
   get bands() {
-    return [...this.faults.values()]
+    return this.entries
       .filter((fault) => fault.from !== null)
       .map((fault) => ({ from: fault.from, to: fault.to ?? this.at, rollback: fault.state === 'stuck' ? undefined : fault.rollback, open: fault.to === null, line: fault.line, id: fault.id }))
   }

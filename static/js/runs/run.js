@@ -80,8 +80,8 @@ function showHead() {
 /** An interval arrives only when its requests have ended, so the newest one may be from before a fault that makes them hang. */
 const isBehind = () => ledger.bands.length > 0 && ledger.statuses.users.length > 0 && !ledger.hasMetFault
 
-function rollback({ id }) {
-  const { line, from, planned, state } = ledger.faults.get(id)
+function rollback({ id, line }) {
+  const { from, planned, state } = ledger.faults.get(id)
   const until = from + (planned?.end - planned?.start)
   return `${line}: ${state === 'active' && until ? `rolls back automatically at about ${Math.round(until)} s` : shown(state).toLowerCase()}.`
 }
@@ -89,7 +89,7 @@ function rollback({ id }) {
 function nextStep(active) {
   if (active.length) return active.map(rollback).join(' ')
   if (ledger.phase === 'recovery') return 'Waiting until all services have recovered. The report then opens here.'
-  const next = ledger.phase !== 'judging' && [...ledger.faults.values()].find(({ state }) => state === 'planned')
+  const next = ledger.phase !== 'judging' && ledger.entries.find(({ state }) => state === 'planned')
   return next ? `Next: ${next.line}, for ${seconds(next.planned.end - next.planned.start)}.` : 'The report opens here when the run ends.'
 }
 

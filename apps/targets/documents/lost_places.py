@@ -1,0 +1,63 @@
+"""The services that an experiment hits because they have a node in the zone or on the host that it loses."""
+
+from collections.abc import Iterable
+
+from apps.accounts.visibility import everything, is_limited
+from apps.targets import hidden
+from apps.targets.applications import in_applications_of
+from apps.targets.dependencies import needed_by
+from apps.targets.models import Target
+from apps.targets.names import keys_in
+from engine.experiment import losses
+from engine.formats.json_object import Json
+from engine.target import Target as EngineTarget
+from engine.target.places import Place
+
+Members = dict[
+    str, dict[str, int]
+]  # by a selection such as `zone:a`, the keys of the services by their names
+
+
+def find_members(document: Json, environment: str) -> Members:
+    """Returns the services of all teams that have a node now in each place that the document loses."""
+    if not (places := losses.open_places(document.get("faults") or ())):
+        return {}
+    with everything():
+        target = keys_in(environment, [document["target"]]).get(document["target"])
+    services = _services_around(target, environment) if target else {}
+    return {
+        place.word: {service.name: key for key, service in services.items() if place.nodes_of(service)}
+        for place in places
+    }
+
+
+def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
+    """Returns the services that a loss may hit, for the reader. Hidden ones count only where they have a node."""
+    lost, names = list(places), _neutral_names()
+    return [
+        EngineTarget(names[key], service.nodes) if key in names else service
+        for key, service in _services_around(target.pk, target.environment.name).items()
+        if key not in names or any(place.nodes_of(service) for place in lost)
+    ]
+
+
+def names_for_reader(members: Members) -> dict[str, list[str]]:
+    """Returns the services of each place, with those of other teams under their neutral names."""
+    names = _neutral_names() if members else {}
+    return {word: sorted(names.get(key, name) for name, key in own.items()) for word, own in members.items()}
+
+
+def without_names(members: Members) -> dict[str, list[int]]:
+    return {word: sorted(own.values()) for word, own in members.items()}
+
+
+def _neutral_names() -> dict[int, str]:
+    return {key: hidden.neutral(key) for key in hidden.known().hidden} if is_limited() else {}
+
+
+def _services_around(target: int, environment: str) -> dict[int, EngineTarget]:
+    """Returns the services that share an application and the environment with the target, by their keys."""
+    with everything():
+        keys = {target, *in_applications_of([target], needed_by())}
+        rows = Target.objects.filter(pk__in=keys, environment__name=environment).select_related("environment")
+        return {row.pk: row.to_engine() for row in rows.prefetch_related("nodes", "depends_on")}
