@@ -54,6 +54,7 @@ FAULT_DURATION = 4.0  # seconds
 ROLLBACK_MARGIN = 5.0  # seconds after the end of the lease by which all faults must be rolled back
 
 
+KILLS = (["everything"], ["everything"], ["worker-runs killed"], ["worker-runs killed", "warden killed"])
 TARGET = "the target"
 INTRUDER = """
 import fcntl, os, sys, time
@@ -103,11 +104,12 @@ class Torture:
         count: Count | None = None,
         postgres: bool = False,
         matching: str = "",
+        only_kills: bool = False,
     ) -> None:
         self.dice = random.Random(seed)
         self.count = count or Count()
         self.folder = folder
-        self.matching = matching
+        self.matching, self.only_kills = matching, only_kills
         self.state = folder / "state"
         self.disk = ExitStack()
         if os.geteuid() == 0:
@@ -213,6 +215,8 @@ class Torture:
             victim.look_after()
 
     def choose(self) -> list[str]:
+        if self.only_kills:
+            return self.dice.choice(KILLS)
         if self.dice.random() < 0.1:
             return ["everything"]
         if self.dice.random() < 0.4:
@@ -392,6 +396,7 @@ def main() -> int:
     parser.add_argument(
         "--without-root", action="store_true", help="in a user namespace, also where we are root"
     )
+    parser.add_argument("--kills", action="store_true", help="only kill the run, the warden too, or everything")
     parser.add_argument("--minutes", type=float, default=1e6, help="of rounds at most, without the starts")
     arguments = parser.parse_args()
     again = (sys.executable, "-m", "tests.torture", *sys.argv[1:])
@@ -418,6 +423,7 @@ def _torture(arguments: argparse.Namespace, count: Count, last: int, *, postgres
         count=count,
         postgres=postgres,
         matching=arguments.faults,
+        only_kills=arguments.kills,
     )
     end = time.monotonic() + arguments.minutes * 60 / 2
     try:

@@ -22,6 +22,7 @@ from engine.target import WORKER, Node, Target, identity, kind_of, nowhere
 from engine.target.capabilities import (
     WORDS,
     Either,
+    Enclose,
     Exec,
     Filter,
     KeepDown,
@@ -217,6 +218,11 @@ def _unsupported(node: Node, ways: list[tuple[type, ...]]) -> Refused:
         return Refused(
             f"Can't block single ports of {node.name}, or reject its traffic: that needs firewall rules on its host.",
             "Remove `ports` and `answer`.",
+        )
+    if ways[0] == (Enclose,) and node.control:
+        return Refused(
+            f"The {node.control} driver can't cut {node.name} off: that needs firewall rules on its host.",
+            "Use a driver that reaches that host as root, or choose another fault.",
         )
     if ways[0] == (Exec,):
         return Refused(

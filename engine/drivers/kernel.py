@@ -8,7 +8,7 @@ from dataclasses import asdict, dataclass
 from typing import ClassVar
 
 from engine.drivers import control
-from engine.drivers.local import followed_node, node_managers
+from engine.drivers.local import enclosure, followed_node, node_managers
 from engine.drivers.local.node_pids import pids_of
 from engine.drivers.shared import elector_cuts, peer_connections
 from engine.drivers.shared.kernel_rules import SHAPED, Place, Shaper, connection_rules, rules
@@ -117,6 +117,9 @@ class Kernel(QueuedPackets):
             ]
         return captured
 
+    def capture_enclosed(self, node: Node, peers: Sequence[Node], inside: Sequence[Node]) -> Captured:
+        return enclosure.capture(node, self.capture_packets(node, peers), inside)
+
     def capture_queue(
         self, node: Node, peers: Sequence[Node], between: str, how: LinkDisturbance
     ) -> Captured | None:
@@ -174,7 +177,11 @@ class Kernel(QueuedPackets):
             raise Unreachable(f"The network of {captured['name']} is gone.", "The process may have exited.")
         if _by_connection(captured, how):
             fixed = peer_connections.fixed_flows(captured, how, _closed_to_all(captured, how))
-            table = connection_rules(place, how, seconds, fixed, captured.get("manager_users", ()))
+            users, passing = (
+                peer_connections.queued_users(captured),
+                captured.get("enclosure", {}).get("addresses"),
+            )
+            table = connection_rules(place, how, seconds, fixed, users, passing)
             networks.inside(entry, lambda: nft.make(mark, table))
             actor.start(mark)
             networks.inside(entry, lambda: nft.renew(mark, seconds))  # the partition begins only now
@@ -186,7 +193,9 @@ class Kernel(QueuedPackets):
             if shaped:
                 devices = shaping.make(mark, how)
                 shaper = Shaper(f"{shaping.handle(mark) << 16 | 2:#x}", shaping.device(mark), tuple(devices))
-            nft.make(mark, rules(place, how, seconds, shaper))
+            # To the rules, all that is not inside an enclosure is a client.
+            picked: PacketDisturbance = {**how, "between": "clients"} if "enclosure" in captured else how
+            nft.make(mark, rules(place, picked, seconds, shaper))
 
         networks.inside(entry, work)
 
@@ -251,7 +260,7 @@ def _effect(mark: str, how: PacketDisturbance) -> Effect:
 
 
 def _own_port(node: Node) -> int:
-    return split_address(node.own_address)[1]
+    return node.own_endpoint[1]
 
 
 def _refuse_lifelines(captured: Captured) -> None:
@@ -402,7 +411,8 @@ def _client_ports(captured: Captured, how: PacketDisturbance) -> tuple[int, ...]
 def _place(captured: Captured, how: PacketDisturbance) -> Place:
     """Whose packets to disturb. Raises Refused where those of node, peers and clients look the same."""
     electors = {elector["host"] for elector in captured.get("electors", ()) if "host" in elector}
-    theirs = sorted(electors.union(*captured["peers"].values()))
+    enclosed = captured.get("enclosure")
+    theirs = enclosed["addresses"] if enclosed else sorted(electors.union(*captured["peers"].values()))
     spared, asked = tuple(captured["spared"]), tuple(how.get("ports", ()))
     endpoints = tuple((a, p) for a, p in (*captured.get("endpoints", ()), *captured.get("names", ())))
     called = set(captured.get("coordinators", ()))
@@ -424,7 +434,9 @@ def _place(captured: Captured, how: PacketDisturbance) -> Place:
             coordinators=coordinators,
             reserved=(captured["status_port"], captured["kubelet"]) if "kubelet" in captured else None,
         )
-    if _by_connection(captured, how) and (watched := peer_connections.watched_ports(captured, how)):
+    if _by_connection(captured, how) and (
+        (watched := peer_connections.watched_ports(captured, how)) or enclosed
+    ):
         return Place(peers=(), own=(), ports=tuple(watched), spared=spared, shared=True, endpoints=endpoints)
     between, own = how.get("between", "peers"), captured["mine"]
     alike = _alike(own, captured["peers"])

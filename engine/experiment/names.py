@@ -65,6 +65,7 @@ class Renaming:
             to=self._destination,
             nodes=nodes,
             links=nodes,
+            inside=nodes,
             topology=partial(_topology, nodes),
             services=self._services,
         )

@@ -53,7 +53,7 @@ class Lose(kill.Kill):
 
     def part(self) -> tuple[str, Fault]:
         if self.by == "cut":
-            return "partition", partition.Partition(nodes=self.nodes, between="all")
+            return "partition", partition.Partition(nodes=self.nodes, between="all", inside=self.nodes)
         return "kill", kill.Kill(nodes=self.nodes, keep_down=True)
 
     def required(self) -> Needs:

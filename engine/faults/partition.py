@@ -16,7 +16,7 @@ from engine.faults.links.link_faults import PacketFault
 from engine.faults.shared import leaks, remote_nodes
 from engine.formats.text import join
 from engine.parameters import param
-from engine.target import Node, Target, sides
+from engine.target import Node, Target, blast_radius, sides
 from engine.target.capabilities import (
     Calls,
     Captured,
@@ -24,12 +24,14 @@ from engine.target.capabilities import (
     Delayed,
     Effect,
     Either,
+    Enclose,
     Filter,
     Needs,
     Network,
     Packets,
 )
 from engine.target.disturbances import LinkDisturbance, PacketDisturbance
+from engine.target.places import read_place
 from engine.target.topology import BY_HAND, CLIENTS, KINDS, Cuts, Pair, Topology, topology_of
 
 _LINES = {
@@ -78,6 +80,12 @@ class Partition(PacketFault):
         choices=("auto", "cut", "keep"),
     )
 
+    inside: list[str] = param(
+        [],
+        unit="names",
+        help="With `between: all`, also block all calls of the nodes, but keep their links to these nodes.",
+    )
+
     asks: ClassVar[str] = "hanging"
     needs: ClassVar[Needs] = Either((Network, Packets))
     silences: ClassVar[bool] = True
@@ -95,6 +103,8 @@ class Partition(PacketFault):
             raise ValueError(
                 "`coordinator` needs a partition between nodes. Add a topology, or set `to` instead."
             )
+        if self.inside and (self.between, self.direction, self.ports) != ("all", "both", []):
+            raise ValueError("`inside` needs `between: all`, without `direction` and `ports`.")
         if wrong := [word for word in self._ports() if not word.isdecimal() or not 0 < int(word) < 65536]:
             raise ValueError(f"ports: {wrong[0]!r} is not a port. Enter a number from 1 to 65535.")
 
@@ -118,7 +128,9 @@ class Partition(PacketFault):
     def line(self, nodes: Sequence[str]) -> str:
         if to := self.destination:
             return _CALL_LINES[self.direction].format(join(nodes), to.name) + self.narrowed()
-        return _LINES[self.direction].format(join(nodes), _WHOM[self.between]) + self.narrowed()
+        inside = [str(read_place(word) or word) for word in self.inside]
+        whom = f"all but {join(inside)}" if inside else _WHOM[self.between]
+        return _LINES[self.direction].format(join(nodes), whom) + self.narrowed()
 
     def line_among(self, node: Node, peers: Sequence[Node]) -> str:
         if self.between != "peers":
@@ -137,6 +149,8 @@ class Partition(PacketFault):
         return rule if self.answer == "silence" else {**rule, "answer": self.answer}
 
     def required(self) -> Needs:
+        if self.inside:
+            return Enclose
         return Calls if self.to else self._required_between(self.between)
 
     def _required_between(self, between: str) -> Needs:
@@ -146,6 +160,9 @@ class Partition(PacketFault):
         return self.needs if between == CLIENTS else Packets
 
     def capture_among(self, driver: Any, node: Node, peers: Sequence[Node]) -> Captured:
+        if self.inside:
+            inside = [peer for peer in peers if blast_radius.is_named(peer, self.inside)]
+            return {"packets": driver.capture_enclosed(node, [p for p in peers if p not in inside], inside)}
         captured = super().capture_among(driver, node, peers)
         if self.filters and not self.to:
             driver.tell_apart(captured["packets"], {**self.packets(), "between": self.between})
@@ -250,9 +267,11 @@ class Partition(PacketFault):
         """The links of these nodes that are cut; none where there is nobody to be cut from."""
         topology = topology_of(replace(self, nodes=list(nodes)))
         try:
-            return tuple(sorted(topology.cuts(target, None, random.Random(0)))) if topology else ()
+            cuts = topology.cuts(target, None, random.Random(0)) if topology else frozenset()
         except Refused:
             return ()
+        inside = blast_radius.named(self.inside, target)
+        return tuple(sorted(pair for pair in cuts if (inside - set(nodes)).isdisjoint(pair)))
 
 
 class _TopologyPartition(Partition):

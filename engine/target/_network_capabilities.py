@@ -80,6 +80,16 @@ class CutsCoordinator(Protocol):
 
 
 @runtime_checkable
+class Enclose(Protocol):
+    """With Packets: cut a node off from everything but the nodes `inside`, also from all that it calls.
+
+    The node needs no port. The result takes the place of what `capture_packets` returns.
+    """
+
+    def capture_enclosed(self, node: Node, peers: Sequence[Node], inside: Sequence[Node]) -> Captured: ...
+
+
+@runtime_checkable
 class Shaping(Protocol):
     """As Packets, and `how` may also hold latency, duplicates, reordering or corruption.
 

@@ -174,7 +174,7 @@ def _resolve_word(
     if duty_title(word, target):
         return names[:1]
     if names_group(word):
-        return [node.name for node in target.nodes if word in _words_for(node)]
+        return [node.name for node in target.nodes if is_named(node, [word])]
     return _draw(_count(word, target, dice), names, dice, busy)
 
 
@@ -218,19 +218,20 @@ def names_group(word: str) -> bool:
     return word.startswith(TAG) or read_place(word) is not None
 
 
-def _words_for(node: Node) -> set[str]:
-    """Returns the words that select the node by its name, its tags, its zone and its host."""
-    return {node.name, *(f"{TAG}{tag}" for tag in node.tags), *(place.word for place in places_of(node))}
+def is_named(node: Node, wanted: Sequence[str]) -> bool:
+    """Returns whether one of the words selects the node by its name, a tag, its zone or its host."""
+    own = {node.name, *(f"{TAG}{tag}" for tag in node.tags), *(place.word for place in places_of(node))}
+    return not own.isdisjoint(wanted)
 
 
 def named(wanted: Sequence[str], target: Target) -> set[str]:
     """The names of the nodes that are certain to be hit."""
-    return {n.name for n in target.nodes if "all" in wanted or not _words_for(n).isdisjoint(wanted)}
+    return {n.name for n in target.nodes if "all" in wanted or is_named(n, wanted)}
 
 
 def eligible(wanted: Sequence[str], target: Target) -> list[Node]:
     """The nodes that may be hit: those that are named, or whose tags, zones or hosts are, else all."""
-    return [n for n in target.nodes if not _words_for(n).isdisjoint(wanted)] or list(target.nodes)
+    return [n for n in target.nodes if is_named(n, wanted)] or list(target.nodes)
 
 
 def why_not_at_once(count: int, target: Target) -> str:

@@ -19,6 +19,7 @@ from engine.target._network_capabilities import Calls as Calls
 from engine.target._network_capabilities import CountsLink as CountsLink
 from engine.target._network_capabilities import CountsPackets as CountsPackets
 from engine.target._network_capabilities import CutsCoordinator as CutsCoordinator
+from engine.target._network_capabilities import Enclose as Enclose
 from engine.target._network_capabilities import Filter as Filter
 from engine.target._network_capabilities import Network as Network
 from engine.target._network_capabilities import Packets as Packets
@@ -369,7 +370,7 @@ WORDS: dict[type, str] = {
     Kill: "kill", KeepDown: "keep down", Pause: "pause", Restart: "restart", Network: "inject network faults into",
     Redirect: "redirect the connections of", Calls: "reach the outgoing calls of",
     Packets: "block the packets of", Filter: "cut single ports of", Shaping: "delay or change the packets of",
-    Host: "work on the host of", Family: "find the processes of", Pids: "find the processes of",
+    Enclose: "cut off", Host: "work on the host of", Family: "find the processes of", Pids: "find the processes of",
     Contained: "enter", Process: "find the processes of",
     Wrap: "change the environment of",
     Limit: "limit the resources of", Isolate: "disconnect", Delete: "delete",

@@ -198,6 +198,8 @@ def read_node(data: NodeDocument) -> Node:
         control=control,
         control_params=params,
         tags=tuple(data.get("tags", ())),
+        zone=data.get("zone", ""),
+        machine=data.get("host", ""),
         kind=data.get("kind", ""),
         connection=build(Connection, data.get("connection")),
     )

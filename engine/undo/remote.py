@@ -378,7 +378,7 @@ def _node(message: Message) -> Node:
 
 
 def _peers(message: Message) -> list[Node]:
-    return [Node(peer["name"], peer["address"]) for peer in message.get("peers", [])]
+    return [undo.read_node(peer) for peer in message.get("peers", [])]
 
 
 def begin(state: Path) -> None:

@@ -16,7 +16,7 @@ TEXTS = Fields(
     "action answer arguments at between code command coordinator cwd database directories directory env failure "
     "files message method names path ports process resource rollback rollback_arguments signal table to tolerance "
     "undo user verify verify_arguments",
-    visible="avoid call host last links nodes only services skip topology zone",
+    visible="avoid call host inside last links nodes only services skip topology zone",
 )
 
 

@@ -72,10 +72,12 @@ def connection_rules(
     seconds: float,
     fixed: Sequence[Flow] = (),
     users: Sequence[int] = (),
+    passing: Sequence[str] | None = None,
 ) -> dict[str, str]:
     """As `rules`, for `fixed` and the TCP connections that `peer_connections` lists.
 
     New connections to `place.ports` go to its queue, and so do all that the `users` open.
+    With `passing`, the `fixed` flows spare these addresses, and the TCP connections within this host.
     """
     lines, picked = [nft.lease(seconds)], _spared(place)
     for version, word in ((4, "ip"), (6, "ip6")):
@@ -83,8 +85,14 @@ def connection_rules(
         lines.append(f" set blocked{version} {{ type {end} . {end}; }}")
         ends = f"{word} saddr . tcp sport . {word} daddr . tcp dport"
         picked.append(f"{nft.LEASED} {ends} @blocked{version} goto hurt;")
+    if passing is not None:
+        picked.append('iifname "lo" meta l4proto tcp return;')
+        picked += [
+            f"{'ip' if _version(a) == 4 else 'ip6'} {end}addr {a} return;" for a in passing for end in "sd"
+        ]
     picked += [f"{nft.LEASED} {_matching(flow)} goto hurt;" for flow in fixed]
-    watched = [f"tcp dport {_listed(place.ports)}"] + [f"meta skuid {user}" for user in users]
+    watched = [f"tcp dport {_listed(place.ports)}"] if place.ports else []
+    watched += [f"meta skuid {user}" for user in users]
     queued = [f"{nft.LEASED} tcp flags & (syn | ack) == syn {match} goto {CHAIN};" for match in watched]
     opens = " ".join([*_spared(place), *queued])
     lines += [

@@ -43,7 +43,7 @@ Listener = tuple[str, int]
 
 def member(node: Node, pids: list[int], addresses: Sequence[str]) -> Json:
     """Returns what the actor needs to know of a node. One that is down has no `pids`."""
-    own_ports = {node.port, split_address(node.own_address)[1]}
+    own_ports = {node.port, node.own_endpoint[1]}
     listeners = {(address, port) for address in addresses for port in own_ports}
     return {
         "name": node.name,
@@ -83,6 +83,8 @@ def fixed_flows(captured: Captured, how: PacketDisturbance, served: Sequence[Lis
 class _Route:
     """The connections that a node or an elector opens to some listeners. `requests` is the direction in which it sends."""
 
+    is_rescanned = True  # whether the owner of an open connection tells that it has got past the queue
+
     def __init__(
         self,
         opener: FollowedNode,
@@ -95,6 +97,7 @@ class _Route:
 
         self._caller = partial(Caller, whole=False)
         self.opener, self.listeners = opener, listeners
+        self.followed = [opener]
         self.leak = leak  # what the report says if such a connection gets through
         self._requests, self._direction = requests, direction
 
@@ -138,10 +141,45 @@ class _CoordinatorRoute(_Route):
         return self._passing.isdisjoint((ends.source_port, ends.destination_port))
 
 
+class _RouteOut(_Route):
+    """All calls of an enclosed node but those to the nodes inside. Its `listeners` are those that it may call."""
+
+    def __init__(self, node: FollowedNode, captured: Captured) -> None:
+        (own,), enclosure = captured["members"], captured["enclosure"]
+        known = (*own["listeners"], *enclosure["listeners"], *captured["endpoints"], *captured["names"])
+        super().__init__(
+            node, {*map(tuple, known)}, "from-node", "both", f"{own['name']} still called outside"
+        )
+        self._own_ports, self._spared = {port for _, port in own["listeners"]}, set(captured["spared"])
+        self._passing = set(enclosure["addresses"])
+
+    def leads_to(self, ends: Ends) -> bool:
+        is_spared = not self._spared.isdisjoint((ends.source_port, ends.destination_port))
+        is_inside = segments.text_of(ends.destination) in self._passing or super().leads_to(ends)
+        return not (ends.source_port in self._own_ports or is_spared or is_inside)
+
+
+class _RouteIn(_Route):
+    """The connections of this host to an enclosed node, except those that a node inside opens."""
+
+    is_rescanned = False  # a connection that is closing has no owner, which would count as outside
+
+    def __init__(self, node: FollowedNode, captured: Captured) -> None:
+        (own,) = captured["members"]
+        listeners = {*map(tuple, own["listeners"])}
+        super().__init__(node, listeners, "to-node", "both", f"a client still reached {own['name']}")
+        self.followed += map(FollowedNode, captured["enclosure"]["followed"])
+
+    def owned(self, inodes: Collection[int]) -> set[int]:
+        return {*inodes} - self._caller([pid for node in self.followed for pid in node.pids]).owned(inodes)
+
+
 def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
     own, *peers = captured["members"]
     name, direction = own["name"], how.get("direction", "both")
     node = FollowedNode(captured["followed"][name])
+    if "enclosure" in captured:
+        return [_RouteIn(node, captured), _RouteOut(node, captured)]
     openers = {peer["name"]: captured["followed"][peer["name"]] for peer in peers}
     for elector in captured.get("electors", ()):
         if "pid" in elector:
@@ -163,7 +201,13 @@ def _routes(captured: Captured, how: PacketDisturbance) -> list[_Route]:
 
 
 def watched_ports(captured: Captured, how: PacketDisturbance) -> list[int]:
-    return sorted({port for route in _routes(captured, how) for _, port in route.listeners})
+    routes = (route for route in _routes(captured, how) if not isinstance(route, _RouteOut))
+    return sorted({port for route in routes for _, port in route.listeners})
+
+
+def queued_users(captured: Captured) -> list[int]:
+    """Returns the users whose new connections wait in the queue, whichever port they call."""
+    return list(captured.get("users") or captured.get("manager_users", ()))
 
 
 class Traffic:
@@ -209,7 +253,8 @@ class _Blocklist:
     def add_open(self, watched: Collection[int], *, is_first: bool = False) -> None:
         """After the first time, an established connection that is not listed has passed the queue unrecognized."""
         sockets = dict(self._sockets.open_to(watched))
-        for ends, route in self._between_nodes({s.inode: ends for ends, s in sockets.items()}):
+        routes = [route for route in self._routes if is_first or route.is_rescanned]
+        for ends, route in _between_nodes(routes, {s.inode: ends for ends, s in sockets.items()}):
             if unlisted := {*route.blocked(ends)} - self._listed:
                 self._change("add", unlisted)
                 if not is_first and sockets[ends].state != SYN_SENT:
@@ -220,7 +265,7 @@ class _Blocklist:
         socket = self._sockets.find(ends)
         blocked: set[Ends] = set()
         self._opening.pop(ends, None)
-        for _, route in self._between_nodes({socket.inode: ends} if socket else {}):
+        for _, route in _between_nodes(self._routes, {socket.inode: ends} if socket else {}):
             blocked.update(route.blocked(ends))
             if not self._sockets.find(ends.reversed()):  # else an earlier connection has left a socket there
                 self._opening[ends] = route
@@ -237,16 +282,17 @@ class _Blocklist:
                 del self._opening[ends]
         self.leak = next((route.leak for route in self._routes if route.opener.was_missed), self.leak)
 
-    def _between_nodes(self, inodes: dict[int, Ends]) -> Iterator[tuple[Ends, _Route]]:
-        for route in self._routes:
-            if candidates := [inode for inode, ends in inodes.items() if inode and route.leads_to(ends)]:
-                yield from ((inodes[inode], route) for inode in route.owned(candidates))
-
     def _change(self, verb: str, changed: set[Ends]) -> None:
         if changed:
             lines = (f"{verb} element inet {self._table} {_element(ends)}" for ends in changed)
             self._session.order("\n".join(lines))
             self._listed ^= changed
+
+
+def _between_nodes(routes: Sequence[_Route], inodes: dict[int, Ends]) -> Iterator[tuple[Ends, _Route]]:
+    for route in routes:
+        if candidates := [inode for inode, ends in inodes.items() if inode and route.leads_to(ends)]:
+            yield from ((inodes[inode], route) for inode in route.owned(candidates))
 
 
 def _element(ends: Ends) -> str:
@@ -259,7 +305,7 @@ def block(
 ) -> None:
     """Keeps the table of `mark` in the network namespace at `place` up to date while `alive()`."""
     routes, watchdog = _routes(captured, how), Watchdog()
-    watched = ALL_PORTS if captured.get("manager_users") else watched_ports(captured, how)
+    watched = ALL_PORTS if queued_users(captured) else watched_ports(captured, how)
     _follow(routes)
     enter_network(place)
     queue, blocklist = packet_queue.Queue(), _Blocklist(mark, routes)
@@ -299,7 +345,7 @@ def detach(mark: str) -> None:
 
 
 def _follow(routes: Sequence[_Route]) -> None:
-    openers = {route.opener for route in routes}
+    openers = {node for route in routes for node in route.followed}
     for opener in openers:
         opener.search()
     threading.Thread(target=_follow_restarts, args=[openers], daemon=True).start()

@@ -101,6 +101,8 @@ class QueuedPackets(Driver):
 
 
 def resolved(node: Node) -> list[str]:
+    if node.portless:
+        return []
     host, _ = split_address(node.upstream or node.address)
     try:
         return sorted({str(info[4][0]) for info in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)})

@@ -10,6 +10,7 @@ from engine import stores
 from engine.drivers.shared.base import REGISTRY, Driver, drivers_of
 from engine.errors import EngineError, raise_from_answer
 from engine.formats.json_object import Json
+from engine.host import processes
 from engine.host.footprints import Footprint
 from engine.host.resources import Counters, Source
 from engine.parameters import Privilege, build, param
@@ -199,9 +200,7 @@ class RemoteDriver(Driver, ABC):
         """Returns a message with all that a capture on the other host needs. It contains no login."""
         if "led" in answers:
             answers = {**answers, "led": {**answers["led"], "connection": None}}
-        seen: list[NodeDocument] = [
-            {"name": peer.name, "address": peer.upstream or peer.address} for peer in peers
-        ]
+        seen = list(map(_peer_document, peers))
         return {"do": do, "node": {**node, "connection": None}, "peers": seen, "answers": answers}
 
     def why_not_inject(self, node: Node) -> str:
@@ -299,3 +298,11 @@ class RemoteDriver(Driver, ABC):
             return ReadBack(True, "its host had not been asked to do anything yet")
         returning, own_wait = answer.get("returning", False), answer.get("own_wait", 0.0)
         return ReadBack(answer["gone"], answer["text"], returning=returning, own_wait=own_wait)
+
+
+def _peer_document(peer: Node) -> NodeDocument:
+    """A peer on chaosboard's own host has no zone there, since its address is also that of the probes."""
+    document: NodeDocument = {"name": peer.name, "address": peer.upstream or peer.address}
+    if (peer.zone or peer.runs_on or peer.tags) and not (peer.portless or processes.is_local(peer.host)):
+        document |= {"zone": peer.zone, "host": peer.runs_on, "tags": list(peer.tags)}
+    return document

@@ -22,7 +22,9 @@ def preview(schedule: Schedule, window: FaultWindow) -> Selection:
     service, leader = schedule.service_of(window), schedule.first_leader_of(window)
     fault = _with_followers(_with_duties(window.step.addressed(), service), service, leader)
     no_busy_nodes: tuple[str, ...] = ()
-    return fault.aim(service, leader, _seeded_random(schedule, window), no_busy_nodes)
+    return _with_neighbors(
+        schedule, window, fault.aim(service, leader, _seeded_random(schedule, window), no_busy_nodes)
+    )
 
 
 def choose(
@@ -80,7 +82,16 @@ def choose(
     records = [] if may_share_nodes else [record for other in unfinished for record in other.records]
     if any(undo.excludes(r, piece.node, piece.fault) for r in records for piece in selection.pieces):
         return None
-    return selection, leader
+    return _with_neighbors(schedule, window, selection), leader
+
+
+def _with_neighbors(schedule: Schedule, window: FaultWindow, selection: Selection) -> Selection:
+    """In a zone or host that is cut off, the nodes of the other services count as peers, so that their links stay."""
+    if not (loss := window.step.loss) or not window.step.fault.silences:
+        return selection
+    services = (schedule.service_of(part) for part in schedule.parts_of(window) if part is not window)
+    inside = tuple(node for service in services for node in loss.place.nodes_of(service))
+    return replace(selection, pieces=tuple(replace(p, peers=p.peers + inside) for p in selection.pieces))
 
 
 def _nodes_beside_leader(schedule: Schedule, window: FaultWindow, service: Target) -> list[str]:

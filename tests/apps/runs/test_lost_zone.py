@@ -1,5 +1,7 @@
 """Roles, guard rails, approvals and consent cover each service that has a node in a lost zone."""
 
+from contextlib import nullcontext
+
 import pytest
 from django.test import Client
 
@@ -37,7 +39,7 @@ def place(name: str, *zones: str, **more: object) -> Target:
         for i, zone in enumerate(zones, 1)
     ]
     document: Json = {"name": name, "nodes": nodes, **more}
-    return save_target(document, instance=Target.objects.filter(name=name).first(), force=True)
+    return save_target(document, instance=Target.objects.filter(name=name).first())
 
 
 def hit_by(run: Run) -> set[str]:
@@ -45,8 +47,9 @@ def hit_by(run: Run) -> set[str]:
 
 
 @pytest.fixture
-def lost(db: None, sent: list[int]) -> Experiment:
-    """The blog is in the same zone, but no part of the application."""
+def lost(db: None, sent: list[int], monkeypatch: pytest.MonkeyPatch) -> Experiment:
+    """The blog is in the same zone, but no part of the application. No process runs: nothing is injected."""
+    monkeypatch.setattr("apps.targets.services.examine", lambda *args, **kwargs: nullcontext())
     place("ledger", "a", "b", "c")
     place("cache", "b", kind="redis")
     place("shop", "a", "b", depends_on=["ledger", "cache"])
@@ -79,7 +82,7 @@ def test_a_moved_node_is_followed_and_an_earlier_request_is_refused(lost: Experi
 
 def test_it_follows_a_rename_and_a_deletion(lost: Experiment) -> None:
     queued, ledger = services.request_run(lost), Target.objects.get(name="ledger")
-    save_target({"name": "books"}, instance=ledger, force=True)
+    save_target({"name": "books"}, instance=ledger)
     queued.refresh_from_db()
     assert queued.version.to_engine().fault_services == ("books",)
     queued.delete()

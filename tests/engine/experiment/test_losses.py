@@ -1,5 +1,7 @@
 """How a lost zone or host is read, resolved and planned."""
 
+import random
+
 import pytest
 
 from engine.errors import BadInput
@@ -80,6 +82,20 @@ def test_the_plan_names_a_node_that_cannot_be_controlled_at_its_entry() -> None:
     why = "faults.1.lose: Can't lose zone b in queue: chaosboard knows only the address of q1"
     with pytest.raises(BadInput, match=why):
         lines(experiment(*faults, targets=[*SERVICES, managed]))
+
+
+def test_the_plan_says_which_links_a_cut_blocks_and_which_driver_cannot_cut() -> None:
+    cut = {"lose": {"zone": "a", "by": "cut"}}
+    simulated = {
+        "name": "queue",
+        "nodes": [{"name": "q1", "address": "q:1", "zone": "a", "driver": "memory"}],
+    }
+    with pytest.raises(BadInput, match="Can't lose zone a in queue: The memory driver can't cut q1 off"):
+        lines(experiment(cut, targets=[simulated]))
+    written = experiment(cut)
+    step = written.with_lost_services(written.targets).faults[1]
+    links = step.fault.aim(written.targets[2], None, random.Random(0)).links
+    assert {pair for pair in links if pair[0] == "db1"} == {("db1", "clients"), ("db1", "db3")}
 
 
 def test_the_blast_radius_counts_in_each_service() -> None:

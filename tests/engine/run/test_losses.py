@@ -1,5 +1,8 @@
 """Runs that lose a zone of real processes."""
 
+import os
+import signal
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -7,16 +10,21 @@ from threading import Timer
 from typing import Any
 
 import pytest
+import redis
 
+from chaosboard import ports
 from engine import state as files
 from engine import undo
 from engine.experiment import Experiment
 from engine.formats.json_object import Json
+from engine.host.processes import listeners
 from engine.judge.result import Result
+from engine.lab.programs import VALKEY
 from engine.records.events import Event
 from engine.run.commands.run_command import perform
 from engine.run.injection import losses
 from engine.run.runner import lock_file
+from tests.support.harness.deadline import until
 from tests.support.harness.patience import bear_stalls
 from tests.support.runs.wardens import end_warden
 from tests.support.servers.addresses import state as state
@@ -106,3 +114,36 @@ def test_it_needs_the_lock_of_each_service(zones: Zones, state: Path) -> None:
     assert not isinstance(lock, str)
     with lock:
         assert "db is in use by run 7" in run(losing(zones.services(), CRASH), state).ending_reason
+
+
+@pytest.mark.parametrize("is_promoted", [False, True])
+def test_a_leader_comes_back_only_as_the_one_leader(tmp_path: Path, state: Path, is_promoted: bool) -> None:
+    """One replica is down with it, and can't have been promoted. The other one is in another zone."""
+    own = ports.choose(3)
+    clients = [redis.Redis(port=port) for port in own]
+    nodes = []
+    for i, (port, zone) in enumerate(zip(own, "aab", strict=True)):
+        follows = ["--replicaof", "127.0.0.1", str(own[0])] if i else []
+        options = ["--port", str(port), "--set-proc-title", "no", "--repl-diskless-sync-delay", "0", *follows]
+        (folder := tmp_path / f"n{i}").mkdir()
+        subprocess.Popen(
+            [VALKEY.get(), *options], cwd=folder, stdout=subprocess.DEVNULL, start_new_session=True
+        )
+        driver = {"process": {"port": port}}
+        nodes.append({"name": f"n{i}", "address": f"127.0.0.1:{port}", "zone": zone, "driver": driver})
+    try:
+        until(lambda: all(map(listeners, own)) and clients[0].info()["connected_slaves"] == 2)
+        document = losing([{"name": "cache", "kind": "redis", "nodes": nodes}], CRASH)
+        document["recovery"]["timeout"] = "3s"
+        result = run(
+            document,
+            state,
+            lambda change: is_promoted and change == "f0 active" and clients[2].replicaof("NO", "ONE"),
+        )
+        assert result.faults[0].state == "clean", result.faults[0].text
+        leads = [client.info()["role"] == "master" for client in clients]
+        assert leads == [not is_promoted, False, is_promoted]
+    finally:
+        end_warden(state)
+        for pid in (pid for port in own for pid in listeners(port)):
+            os.kill(pid, signal.SIGKILL)

@@ -1,4 +1,4 @@
-"""The experiments of `tests.torture` with two faults: on two services, or one during the other."""
+"""The experiments of `tests.torture` with two faults: on two services, one during the other, or a lost zone."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -31,6 +31,9 @@ def scenes(victims: Sequence[Victim]) -> Iterator[Scene]:
         yield Scene(
             queued, "kill during latency", [{"until": "500ms", "latency": {}}, {**DURING, "kill": {}}]
         )
+    if "zoned" in named and (entry := named.get("zoned-caller")):
+        for by in ("crash", "cut"):
+            yield Scene(entry, f"lose a zone by a {by}", [{"lose": {"zone": "a", "by": by}}])
     for caller in (victim for victim in victims if type(victim) is Direct):  # a link has no `answer`
         refused = {"partition": {"to": caller.to, "answer": "reset"}}
         yield Scene(caller, "cold-start during partition", [refused, {**DURING, "cold-start": {}}])

@@ -162,6 +162,41 @@ class Queued(Web):
         return [f"{self.name}: {fault}" for fault in wrong_with(self.port, self.usual, state) + tables]
 
 
+class Zoned(Victim):
+    """Web servers in the zones a and b. Only scenes have faults for them."""
+
+    name, kind, faults = "zoned", "http", {}
+    zones, depends_on = "aab", list[str]()
+
+    def __init__(self, folder: Path) -> None:
+        folders = [folder / f"{self.name}-{i}" for i, _ in enumerate(self.zones, 1)]
+        for own in folders:
+            own.mkdir()
+        self.servers = [Queued(own) for own in folders]
+
+    def service(self) -> dict[str, Any]:
+        nodes = [
+            server.service()["nodes"][0] | {"name": server.folder.parent.name, "zone": zone}
+            for server, zone in zip(self.servers, self.zones, strict=True)
+        ]
+        return {"name": self.name, "kind": self.kind, "nodes": nodes, "depends_on": self.depends_on}
+
+    def end(self) -> None:
+        for server in self.servers:
+            server.end()
+
+    def look_after(self) -> None:
+        for server in self.servers:
+            server.look_after()
+
+    def wrong(self, state: Path) -> list[str]:
+        return [f"{each.folder.parent.name}, {fault}" for each in self.servers for fault in each.wrong(state)]
+
+
+class ZonedCaller(Zoned):
+    name, zones, depends_on = "zoned-caller", "ab", ["zoned"]
+
+
 class Store(Single):
     """A Valkey that keeps its data on disk."""
 
@@ -326,4 +361,5 @@ def chosen(folder: Path, only: Sequence[str] = ()) -> list[Victim]:
     ]
     if isolation.apart():
         kinds += [networked_victims.Switched, networked_victims.Ruled, calling_victims.Direct, Queued]
+        kinds += [Zoned, ZonedCaller]
     return [kind(folder) for kind in kinds if not only or kind.name in only]
