@@ -396,7 +396,9 @@ def main() -> int:
     parser.add_argument(
         "--without-root", action="store_true", help="in a user namespace, also where we are root"
     )
-    parser.add_argument("--kills", action="store_true", help="only kill the run, the warden too, or everything")
+    parser.add_argument(
+        "--kills", action="store_true", help="only kill the run, the warden too, or everything"
+    )
     parser.add_argument("--minutes", type=float, default=1e6, help="of rounds at most, without the starts")
     arguments = parser.parse_args()
     again = (sys.executable, "-m", "tests.torture", *sys.argv[1:])

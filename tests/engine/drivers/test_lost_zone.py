@@ -75,7 +75,9 @@ class Mesh:
         time.sleep(0.5)  # for answers that are on their way
         since = time.time()
         time.sleep(WINDOW)
-        heard = [file.name.split("-") for file in (self.folder / "heard").iterdir() if file.stat().st_mtime > since]
+        heard = [
+            file.name.split("-") for file in (self.folder / "heard").iterdir() if file.stat().st_mtime > since
+        ]
         return {how: {(a, b) for a, b, own in heard if own == how} for how in ("new", "kept")}
 
 
@@ -102,7 +104,9 @@ def mesh(tmp_path: Path) -> Iterator[Mesh]:
         for name, space in (spaces | {"job1": net.hub}).items():
             pid = net.start(space, sys.executable, "-S", MESH_NODE, str(tmp_path), name).pid
             nodes[name] = {"name": name, "zone": "a" if name in INSIDE else "b"}
-            nodes[name]["driver"] = {"process": {"port": addresses[name][1]} if name in addresses else {"pid": pid}}
+            nodes[name]["driver"] = {
+                "process": {"port": addresses[name][1]} if name in addresses else {"pid": pid}
+            }
             nodes[name]["address"] = "{}:{}".format(*addresses[name]) if name in addresses else ""
         for name in ("db1", "cache1"):
             nodes[name]["driver"] = {"ssh": sshd.driver(local=nodes[name]["driver"], python=sys.executable)}
@@ -114,7 +118,9 @@ def mesh(tmp_path: Path) -> Iterator[Mesh]:
         ]
         running = Mesh(tmp_path, net, services)
         try:
-            until(lambda: len(list((tmp_path / "heard").iterdir())) == 2 * len(links_within(INSIDE + OUTSIDE)))
+            until(
+                lambda: len(list((tmp_path / "heard").iterdir())) == 2 * len(links_within(INSIDE + OUTSIDE))
+            )
             yield running
         finally:
             for state in (tmp_path / "state", tmp_path / "agent", sshd.home / "state"):
@@ -164,7 +170,10 @@ def test_containers_are_lost_by_the_zone_in_their_labels(tmp_path: Path, by: str
             for name, zone in {"api1": "a", "api2": "b", "db1": "a", "db2": "b"}.items()
         }
         services = [
-            {"name": app, "selector": {"docker": {"labels": {"app": app}, "port": 80, "base_url": engine.url}}}
+            {
+                "name": app,
+                "selector": {"docker": {"labels": {"app": app}, "port": 80, "base_url": engine.url}},
+            }
             for app in ("api", "db")
         ]
 
@@ -205,7 +214,12 @@ def test_pods_are_lost_with_the_zone_of_their_kubernetes_node(
     cluster: real.RealCluster, tmp_path: Path, loss: Json
 ) -> None:
     (config := tmp_path / "config").write_text(cluster.run("cat", cluster.config))
-    access = {"kubeconfig": str(config), "namespace": "default", "image": real.ENGINE_IMAGE, "port": real.PORT}
+    access = {
+        "kubeconfig": str(config),
+        "namespace": "default",
+        "image": real.ENGINE_IMAGE,
+        "port": real.PORT,
+    }
     services = [
         {"name": app, "kind": "http", "selector": {"kubernetes": {"workload": f"deployment/{app}", **access}}}
         for app in ("api", "db")
