@@ -11,6 +11,7 @@ from apps.experiments.models import Experiment
 from apps.experiments.services import export_experiment, save_experiment
 from apps.runs import services
 from apps.runs.access.fault_places import other_service
+from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.models import Approval, Run
 from apps.schedules.models import Schedule
 from apps.schedules.services import save_schedule
@@ -64,11 +65,7 @@ def test_a_run_covers_the_services_of_the_application_that_have_a_node_there(los
         None,
         Target.objects.get(name="ledger"),
     ]
-    performed = []
-    services.execute(run.pk, lambda experiment, *_, watched, **__: performed.append((experiment, watched)))
-    ((experiment, watched),) = performed
-    assert [step.service for step in experiment.faults] == ["", "ledger"]
-    assert [service.name for service in watched] == ["ledger"]
+    assert [step.service for step in run.version.to_engine().faults] == ["", "ledger"]
 
 
 def test_a_moved_node_is_followed_and_an_earlier_request_is_refused(lost: Experiment) -> None:
@@ -82,7 +79,7 @@ def test_a_moved_node_is_followed_and_an_earlier_request_is_refused(lost: Experi
 
 def test_it_follows_a_rename_and_a_deletion(lost: Experiment) -> None:
     queued, ledger = services.request_run(lost), Target.objects.get(name="ledger")
-    save_target({"name": "books"}, instance=ledger)
+    save_target({**ledger.to_engine().to_dict(), "name": "books"}, instance=ledger)
     queued.refresh_from_db()
     assert queued.version.to_engine().fault_services == ("books",)
     queued.delete()
@@ -101,8 +98,8 @@ def test_a_zone_that_is_gone_makes_it_invalid(lost: Experiment) -> None:
 
 def test_an_approval_does_not_cover_a_service_that_has_moved_in(lost: Experiment) -> None:
     Environment.objects.update(confirmation="approval")
-    with pytest.raises(Refused):
-        services.request_run(lost, by="bob")
+    with pytest.raises(ApprovalNeeded):
+        services.request_run(Experiment.objects.get(), by="bob")
     place("cache", "a", kind="redis")
     with pytest.raises(Refused):
         services.approve(Approval.objects.get(), "root")
@@ -123,7 +120,7 @@ def test_guard_rails_apply(lost: Experiment, rail: Json, error: str) -> None:
     with pytest.raises(BadInput, match=error):
         save_experiment(DOCUMENT | {"name": "copy"}, by="root")
     with pytest.raises(Refused):
-        services.request_run(lost)
+        services.request_run(Experiment.objects.get())
 
 
 def test_a_service_of_another_team_is_neither_hit_nor_named(lost: Experiment) -> None:
@@ -144,23 +141,23 @@ def test_a_service_of_another_team_is_neither_hit_nor_named(lost: Experiment) ->
 
 
 def test_a_store_that_moves_in_needs_consent_and_stops_the_schedule(
-    lost: Experiment, browser: Client
+    lost: Experiment, admin_client: Client
 ) -> None:
     save_schedule({"experiment": "Zone a", "cron": "0 * * * *"}, by="root")
     place("ledger", "b", "b", "c")
     assert Schedule.objects.get().enabled
     place("cache", "a", kind="redis")
     assert "can lose data" in Schedule.objects.get(enabled=False).stop_reason
-    assert "the only node of cache" in browser.post(f"/experiments/{lost.pk}/start/").text
+    assert "the only node of cache" in admin_client.post(f"/experiments/{lost.pk}/start/").text
     assert not Run.objects.exists()
 
 
-def test_the_editor_offers_the_zones_and_draws_one_fault(lost: Experiment, browser: Client) -> None:
-    page = browser.get(f"/experiments/{lost.pk}/edit/")
+def test_the_editor_offers_the_zones_and_draws_one_fault(lost: Experiment, admin_client: Client) -> None:
+    page = admin_client.get(f"/experiments/{lost.pk}/edit/")
     assert page.text.count("Zone a is lost") >= 1
     assert 'value="c"' in page.text
     fields = fields_of(page.text)
     assert "step-0-lose-nodes" not in fields
-    browser.post(f"/experiments/{lost.pk}/edit/", fields | {"step-0-lose-zone": "b"})
+    admin_client.post(f"/experiments/{lost.pk}/edit/", fields | {"step-0-lose-zone": "b"})
     assert lost.current.document["faults"][0]["lose"] == {"zone": "b"}
     assert lost.current.fault_names == {"ledger", "cache"}

@@ -48,7 +48,7 @@ def losing(services: list[Json], *faults: Json, **more: object) -> Json:
     return {
         "name": "Zone a is lost",
         "targets": services,
-        "steady_state": [{"probe": services[0]["kind"]}],
+        "steady_state": [{"probe": services[0].get("kind", "tcp")}],
         "baseline": "200ms",
         "faults": list(faults),
         "recovery": {"stable": "300ms"},
