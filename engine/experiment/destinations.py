@@ -18,12 +18,16 @@ def services(experiment: Experiment) -> list[str]:
 
 def bound(experiment: Experiment, known: Iterable[Target] = ()) -> Experiment:
     """The experiment, with the `destination` and `victim` of each step from `known` or from its own `targets`."""
-    by_name = {service.name: service for service in (*experiment.targets, *known)}
+    given = {service.name: service for service in known}
+    by_name = {service.name: service for service in experiment.targets} | given
     if not by_name:
         return experiment
+    # A victim that is bound already has the nodes that its selector has found, which `targets` lack.
     steps = (
         replace(
-            s, destination=by_name.get(_service(s), s.destination), victim=by_name.get(s.service, s.victim)
+            s,
+            destination=by_name.get(_service(s), s.destination),
+            victim=given.get(s.service) or s.victim or by_name.get(s.service),
         )
         for s in experiment.faults
     )

@@ -131,6 +131,7 @@ def mesh(tmp_path: Path) -> Iterator[Mesh]:
                     process.kill()
 
 
+@pytest.mark.sweep
 def test_processes_ssh_hosts_and_agents_crash_together(mesh: Mesh) -> None:
     running = lose(mesh.command, mesh.folder, mesh.services, {"zone": "a"}, lambda: set(mesh.processes()))
     assert running == set(OUTSIDE)
