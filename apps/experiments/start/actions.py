@@ -31,6 +31,9 @@ STALL = Action(
 FAILOVER = Action(
     "failover", "Fail over", "Replace a database's leader.", "Select a database, cache or queue.", "outage"
 )
+LOSE = Action(
+    "lose", "Lose zone", "Take down a zone or a host.", "Select the service that users call.", "outage"
+)
 DATA = Action(
     "data",
     "Check data",
@@ -42,5 +45,5 @@ ALERTS = Action("alerts", "Test my alerts", "See if an outage is noticed.", "Sel
 ASSESS = Action("assess", "Assess", "Let chaosboard try all faults.", "Select the service that users call.")
 ACTIONS = {
     action.key: action
-    for action in (KILL, PAUSE, RESTART, SLOW, CUT, POWER, STALL, FAILOVER, DATA, ALERTS, ASSESS)
+    for action in (KILL, PAUSE, RESTART, SLOW, CUT, POWER, STALL, FAILOVER, LOSE, DATA, ALERTS, ASSESS)
 }

@@ -1,6 +1,7 @@
 """The services on the page's map, and who calls whom."""
 
 from collections.abc import Iterable
+from functools import cached_property
 
 from apps.journeys.services import with_journeys
 from apps.targets.applications import ServiceMap, members_of
@@ -8,6 +9,7 @@ from apps.targets.dependencies import complete, dependent_keys, needed_by
 from apps.targets.models import Target, qualified_names
 from engine.experiment import journeys
 from engine.target import WORKER
+from engine.target.places import Place, places_in
 
 MAX_SERVICES = 24  # on the map
 
@@ -92,9 +94,23 @@ class Application:
         entries = [self._outermost(row) for row in self.feeders(service)]
         return next((row for row in entries if row.kind == "http"), None)
 
+    def members(self, entry: Target) -> list[Target]:
+        """Returns the services of the application that begins at `entry`, within its environment."""
+        rows = self._rows(sorted(self._map.members(entry.pk)))
+        return [row for row in rows if row.environment_id == entry.environment_id]
+
+    def places(self, service: Target) -> list[Place]:
+        """Returns the zones and hosts of the application, or none if users don't enter it at this service."""
+        if service.kind == WORKER or self._outermost(service) != service:
+            return []
+        return places_in(row.to_engine() for row in self.members(service))
+
     def _outermost(self, service: Target) -> Target:
-        kinds = {key: row.kind for key, row in self.services.items()}
-        return self.services[ServiceMap(kinds, self._callers).entry(service.pk)]
+        return self.services[self._map.entry(service.pk)]
+
+    @cached_property
+    def _map(self) -> ServiceMap:
+        return ServiceMap({key: row.kind for key, row in self.services.items()}, self._callers)
 
 
 def _with_data_checks(rows: list[Target]) -> list[Target]:

@@ -17,6 +17,7 @@ from apps.experiments.start.actions import (
     DATA,
     FAILOVER,
     KILL,
+    LOSE,
     PAUSE,
     POWER,
     RESTART,
@@ -50,6 +51,7 @@ FAILOVERS = {
     ways.COMMAND: "your own command",
 }
 FAILOVER_OUTAGE, SWITCHOVER_OUTAGE = "30 s", "10 s"  # that are allowed at first
+LOSS_DURATION = "45 s"  # longer than the outage that is allowed at first
 
 
 class DurationField(forms.Field):
@@ -118,6 +120,7 @@ class StartForm(forms.Form):
     """
 
     nodes = forms.ChoiceField(label="Nodes", widget=forms.Select({"aria-label": "Nodes"}))
+    place = forms.ChoiceField(label="Zone or host", widget=forms.Select({"aria-label": "Zone or host"}))
     workload = forms.ChoiceField(label="Look for", widget=forms.Select({"aria-label": "Look for"}))
     fault = forms.ChoiceField(
         label="Fault",
@@ -154,6 +157,8 @@ class StartForm(forms.Form):
         if self.action == FAILOVER:
             is_planned = given.get("fault") == ways.SWITCHOVER
             self.defaults["outage"] = SWITCHOVER_OUTAGE if is_planned else FAILOVER_OUTAGE
+        if self.action == LOSE:
+            self.defaults |= {"duration": LOSS_DURATION, "outage": FAILOVER_OUTAGE}
         rto = self.objectives.rto
         if rto is not None and rto <= MAX_ALERT:  # the fault of an alert test lasts as long as this limit
             self.defaults["alert"] = units.show(rto, "duration")
@@ -167,6 +172,9 @@ class StartForm(forms.Form):
                 self._offer("fault", {"pause": "frozen", "stop": "stopped", "cut": "cut off"})
             elif self.action == FAILOVER:
                 self._offer("fault", FAILOVERS)
+            elif self.action == LOSE:
+                self._offer("fault", {"crash": "a crash", "cut": "a network cut"})
+                self._offer("place", {each.word: str(each) for each in self.application.places(self.service)})
             elif self.service.kind == WORKER:  # no call goes to it that could be cut off
                 self._offer("fault", {"kill": "killed"})
             if look:
@@ -180,7 +188,8 @@ class StartForm(forms.Form):
         unused = {"slower", "outage"} - {self.data["allowed"]}
         unused |= {"workload"} if self.action != DATA else set()
         unused |= set() if self.action.disk_fault else {"directory"}
-        unused |= {"fault"} if self.action not in (DATA, ALERTS, FAILOVER) else set()
+        unused |= {"fault"} if self.action not in (DATA, ALERTS, FAILOVER, LOSE) else set()
+        unused |= {"place"} if self.action != LOSE else set()
         unused |= {"duration", "nodes"} if self.action == FAILOVER else set()
         unused |= set() if self.takes_command else {"command"}
         unused |= {"duration", "slower", "outage"} if self.action == ALERTS else {"alert", "labels"}
@@ -205,10 +214,19 @@ class StartForm(forms.Form):
     def _usual_fault(self) -> str:
         if self.action == FAILOVER:
             return ways.CRASH if self.service and can_fail_over(self.service) else ways.COMMAND
-        return "pause" if self.action == ALERTS else "kill"
+        return {ALERTS: "pause", LOSE: "crash"}.get(self.action, "kill")
 
     def _usual_impact(self) -> str:
-        if (rto := self.objectives.rto) and self.action in (KILL, PAUSE, RESTART, CUT, STALL, DATA, FAILOVER):
+        if (rto := self.objectives.rto) and self.action in (
+            KILL,
+            PAUSE,
+            RESTART,
+            CUT,
+            STALL,
+            DATA,
+            FAILOVER,
+            LOSE,
+        ):
             return "errors" if self.why_outage_lasts and rto > LONG_OUTAGE else "rto"
         return "errors" if self.why_outage_lasts else self.action.allowed
 
@@ -225,6 +243,8 @@ class StartForm(forms.Form):
     def accepts(self, service: Target) -> bool:
         if self.action == DATA:
             return bool(workloads(service))
+        if self.action == LOSE:
+            return bool(self.application.places(service))
         if self.action == FAILOVER:
             return is_store(service.to_engine()) and not self.application.is_entry_address(service)
         return not (self.action.takes_calls and all(node.portless for node in service.to_engine().nodes))

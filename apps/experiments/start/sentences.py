@@ -7,6 +7,7 @@ from django.utils.safestring import SafeString
 
 from apps.experiments.start.actions import ALERTS, FAILOVER, PAUSE, POWER, RESTART, SLOW, STALL
 from apps.experiments.start.failover import FailoverRecipe
+from apps.experiments.start.loss import LossRecipe
 from apps.experiments.start.recipe import Recipe
 from engine import drivers, managers
 from engine.alerts import alertmanager
@@ -19,7 +20,7 @@ NO_API = "ALERTMANAGER_URL is not set, so the run is inconclusive unless your mo
 
 def describe(recipe: Recipe) -> Iterator[str]:
     """Yields what happens, and to which nodes."""
-    if isinstance(recipe, FailoverRecipe):
+    if isinstance(recipe, FailoverRecipe | LossRecipe):
         yield from recipe.sentences()
     else:
         yield from _describe_fault(recipe)

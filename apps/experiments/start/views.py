@@ -12,10 +12,11 @@ from apps.experiments import as_tests, outgoing, risk, services
 from apps.experiments.failover_waits import without_waits
 from apps.experiments.models import Experiment
 from apps.experiments.start import groups, sentences, users
-from apps.experiments.start.actions import ACTIONS, DATA, FAILOVER, KILL, POWER
+from apps.experiments.start.actions import ACTIONS, DATA, FAILOVER, KILL, LOSE, POWER, Action
 from apps.experiments.start.application import Application
 from apps.experiments.start.failover import FailoverRecipe
 from apps.experiments.start.form import DEFAULTS, StartForm, can_fail_over, workloads
+from apps.experiments.start.loss import LossRecipe
 from apps.experiments.start.recipe import AFTER_ROLLBACK, Recipe
 from apps.experiments.views import open_editor
 from apps.rights import By
@@ -33,6 +34,7 @@ IN_ADDRESS = (
     "action",
     "target",
     "nodes",
+    "place",
     "workload",
     "fault",
     "allowed",
@@ -76,7 +78,8 @@ def summary(request: HttpRequest) -> HttpResponse:
 
 
 def _recipe(form: StartForm) -> Recipe | None:
-    return (FailoverRecipe if form.action == FAILOVER else Recipe).of(form)
+    special: dict[Action, type[Recipe]] = {FAILOVER: FailoverRecipe, LOSE: LossRecipe}
+    return special.get(form.action, Recipe).of(form)
 
 
 def _submit(request: HttpRequest, form: StartForm, recipe: Recipe) -> HttpResponse:
@@ -132,7 +135,8 @@ def _rehearsed(recipe: Recipe, document: Json, by: By) -> Definition:
         )
     if recipe.has_workload and service.connection.get("port_only"):
         raise Refused(f"Can't write to {service.name} without a login.", "Add one to the service.")
-    if (target := calls.watchable_service(service)).nodes or not service.nodes.all():
+    target = calls.watchable_service(service)
+    if recipe.action != LOSE and (target.nodes or not service.nodes.all()):
         ((fault, parameters),) = recipe.fault().items()
         near = [calls.watchable_service(row) for row in recipe.application.callers(service)]
         near += [recipe.called.to_engine()] if recipe.called else []

@@ -42,7 +42,7 @@ async function update(pause = 0) {
   setBusy(true)
   await new Promise((resolve) => setTimeout(resolve, pause))
   const body = new FormData(form)
-  if (isTargetNew) for (const name of ['nodes', 'workload', 'fault', 'alert', 'directory']) body.delete(name)
+  if (isTargetNew) for (const name of ['nodes', 'place', 'workload', 'fault', 'alert', 'directory']) body.delete(name)
   if (!isImpactChosen) for (const name of ['allowed', 'outage']) body.delete(name)
   try {
     const response = await fetch(form.dataset.summary, { method: 'POST', body, signal, redirect: 'error' })

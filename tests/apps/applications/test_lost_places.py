@@ -9,6 +9,7 @@ from apps.assessments import consent
 from apps.assessments.lists import editing, proposals, running
 from apps.assessments.lists.models import ListedResult, ListedTest
 from apps.assessments.models import Assessment, Finding
+from apps.experiments.models import Experiment
 from apps.targets.models import Environment, Node, Target
 from engine.drivers.memory import Memory
 from engine.errors import Refused
@@ -129,3 +130,23 @@ def test_the_file_has_the_tests(zones, shop):
     assert not applying.apply(text, {}, "ada").made
     editing.remove(zones, ListedTest.objects.filter(question="zone-lost:a"), "ada")
     assert [change.name for change in applying.apply(text, {}, "ada").made] == ["Zone a is lost"]
+
+
+def test_the_map_offers_each_zone_and_saves_one_fault_for_all_services(shop, admin_client):
+    chosen = {"action": "lose", "application": shop.pk}
+    assert "No node has a zone or a host yet" in admin_client.get("/experiments/start/", chosen).text
+    place(shop="bbb", db="abb", cache="aab")
+    assert '<option value="zone:b">zone b' in admin_client.get("/experiments/start/", chosen).text
+    chosen |= {"target": shop.pk, "place": "zone:a"}
+    summary = admin_client.post("/experiments/start/summary/", chosen).text
+    assert "This hits db (db-n1) and cache (cache-n1 and cache-n2)." in summary
+    assert (
+        admin_client.post("/experiments/start/", chosen | {"place": "zone:c", "save": "yes"}).status_code
+        == 400
+    )
+    admin_client.post("/experiments/start/", chosen | {"save": "yes"})
+    assert Experiment.objects.get().current.fault_names == {"db", "cache"}
+    perform(running.start(proposals.list_of(shop), by="ada"))
+    assert states_of(shop) == {"Zone a crashes": "passed"}
+    place(db="bab")
+    assert states_of(shop) == {"Zone a crashes": "The zones or hosts of its nodes have changed since"}
