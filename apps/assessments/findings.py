@@ -17,7 +17,7 @@ from apps.runs.models import Run
 from apps.runs.visibility.involved import Involved
 from apps.targets.models import Target
 from engine.assessment import Plan, Try
-from engine.assessment.plan_parts import CALLS, Case, Trial
+from engine.assessment.plan_parts import CALLS, Case, Trial, place_lost_in
 from engine.assessment.result import Finding as Found
 from engine.assessment.result import Report
 from engine.assessment.rules import About
@@ -225,8 +225,10 @@ def other_names(row: Finding | Source, names: Mapping[int, str]) -> dict[str, st
 
 
 def renamed_key(found: Found, names: Mapping[str, str]) -> str:
-    """The key of a risk that one call showed ends in `:risk`, which names no service."""
+    """The key of a risk that one call showed ends in `:risk`, which names no service. Nor does a lost host."""
     stem = found.key.removesuffix(":risk") if found.question == CALLS and found.is_risk else found.key
+    if place := place_lost_in(found.question):
+        stem = stem.removesuffix(f":{place.word}")
     return renamed(stem, names, _IN_KEY) + found.key.removeprefix(stem)
 
 

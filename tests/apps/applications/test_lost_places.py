@@ -69,6 +69,7 @@ def test_a_zone_fails_for_its_placement_and_the_fix_is_verified(zones, shop, adm
         assert "Zone a held all 3 nodes of db." in admin_client.get(url).text
     place(db="abb")
     assert states_of(shop)["Zone b is lost"] == "The zones or hosts of its nodes have changed since"
+    Target.objects.filter(pk=shop.pk).update(name="store")
     admin_client.post(f"{finding.get_absolute_url()}again/")
     perform(Assessment.objects.get(finding=finding))
     finding.refresh_from_db()
