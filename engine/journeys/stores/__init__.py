@@ -9,6 +9,7 @@ Under a key other than `sql` and `redis`, the effect's text is `effect.query`. T
 import asyncio
 import os
 import pkgutil
+import re
 import sys
 import tempfile
 from dataclasses import replace
@@ -78,11 +79,19 @@ async def entries(effect: Effect, service: Target, prefix: str, since: float = 0
             readings.append(await read(effect, node))
         except Failure as failure:
             errors.append(failure)
-    rank, found = max(readings, key=lambda reading: reading[0], default=(REPLICA, []))
+    rank = max((rank for rank, _ in readings), default=REPLICA)
     if not readings or (errors and rank == REPLICA):
         errors.sort(key=lambda error: isinstance(error, NotRead))
         raise Failure(str(errors[0]) if errors else f"{service.name} has no nodes")
-    return found
+    return _with_newest_mark([found for own_rank, found in readings if own_rank == rank], prefix)
+
+
+def _with_newest_mark(readings: list[list[Any]], prefix: str) -> list[Any]:
+    """Of nodes with the same rank, as when a former leader is back, the one that takes the writes has the newest ID."""
+    if len(readings) == 1:
+        return readings[0]
+    mark = re.compile(f"{re.escape(prefix)}[0-9a-f]{{10}}")
+    return max(readings, key=lambda found: max(mark.findall(str(found)), default=""))
 
 
 async def output_of(command: CommandLine, prefix: str) -> bytes:

@@ -40,12 +40,13 @@ class Wrong(NamedTuple):
 def _select(observation: Observation, kind: str, is_own: Callable[[WrongMark], bool]) -> list[Wrong]:
     """The effect with the most marks comes first. Marks that were still arriving are late, and not lost."""
     selected = []
+    reports_allowed = kind == LOST and observation.plan.objectives.limits_loss  # as a risk
     for journey in observation.journeys:
         for effect in journey.whole.effects:
             listed = [mark for mark in effect.marks if mark.kind == kind]
             own = list(filter(is_own, listed))
             is_open = kind == LOST and (effect.still_arriving or effect.lost is None)
-            is_allowed = kind == LOST and effect.verdict is Verdict.HELD  # by the objectives, as a risk
+            is_allowed = reports_allowed and effect.verdict is Verdict.HELD
             if own and (effect.verdict is Verdict.VIOLATED or is_allowed) and not is_open:
                 total = (effect.lost if kind == LOST else effect.duplicated) or 0
                 selected.append(Wrong(journey, effect, own, total if len(own) == len(listed) else len(own)))

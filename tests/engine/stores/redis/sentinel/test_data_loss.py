@@ -141,3 +141,4 @@ def test_the_loss_is_that_of_a_plain_client_and_is_judged_by_the_rpo(pair, shop,
     assert seen["lost_for"] == pytest.approx(BEHIND, abs=1)
     assert [result.lost_for, *measured.values()] == pytest.approx([seen["lost_for"]] * 3, abs=1)
     assert (result.verdict, result.limits.rpo, result.needed_rollback) == (verdict, rpo, False)
+    assert not result.backlogs  # the former primary is back for some seconds, without the newer orders
