@@ -83,6 +83,9 @@ def _read_time(shortest: float, value: Any) -> float:
 
 
 def _write_time(seconds: float) -> str:
+    for unit, length in (("h", 3600), ("m", 60)):
+        if seconds > length and seconds % length == 0:
+            return f"{seconds / length:.0f}{unit}"
     return units.show(seconds, "duration")
 
 

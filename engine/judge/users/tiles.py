@@ -158,9 +158,9 @@ def _lost(result: Result) -> Tile:
     tile, rpo = _lost_count(result), result.limits and result.limits.rpo
     if not result.lost_for:
         return tile
-    note = f"{text.seconds(result.lost_for)} of data"
-    note += f", limit {text.limit(rpo, 'duration')}" if rpo else ""
-    return tile._replace(notes=[*tile.notes[:1], note, *tile.notes[1:]])
+    suffix = f", limit {text.limit(rpo, 'duration')}" if rpo else " of data"
+    first = " · ".join([*tile.notes[:1], f"{text.seconds(result.lost_for)}{suffix}"])
+    return tile._replace(notes=[first, *tile.notes[1:]])
 
 
 def _lost_count(result: Result) -> Tile:

@@ -53,7 +53,9 @@ def test_a_run_keeps_its_limits_and_states_the_time_of_its_loss(tmp_path: Path) 
     result = Result.from_dict(judged(tmp_path, listed=WITHOUT_3_SECONDS, **given).to_dict())
 
     assert result.limits == Objectives(rto=9, rpo=10)
-    assert "3.00 s of data, limit 10 s" in " ".join(key_figures(result)).replace("\xa0", " ")
+    assert "Lost writes: 31 (of 400 orders · 3.00 s, limit 10 s)" in " ".join(key_figures(result)).replace(
+        "\xa0", " "
+    )
     first, second = (under.loss for under in result.journeys[0].faults)
     assert (first and (first.passes, first.first_at, first.last_at), second) == ((31, 6.0, 9.0), None)
 
