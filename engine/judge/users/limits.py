@@ -95,7 +95,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
             yield Judgement(name, Verdict.HELD, "No outage for users", measured="no outage")
         elif took is not None:
             what = f"{words} at least" if recovery.at_least else words
-            in_time = _timed(name, what, took, limit, recovery.held_back)
+            in_time = _judge_time(name, what, took, limit, recovery.held_back)
             yield _unless_by_rollback(run, result, in_time) if name == RECOVER else in_time
         elif result.ending == "finished":
             waited = text.limit(run.waited_for_recovery, "duration")
@@ -103,7 +103,7 @@ def _measured(run: Recording, result: Result, users: Users, unchecked: bool) -> 
             yield Judgement(name, Verdict.VIOLATED, line, measured=NOT_RECOVERED)
 
 
-def _timed(name: str, what: str, took: float, limit: float, uncertainty: float) -> Judgement:
+def _judge_time(name: str, what: str, took: float, limit: float, uncertainty: float) -> Judgement:
     if limit == math.inf:
         return Judgement(name, Verdict.HELD, f"{what} {text.seconds(took)}", measured=text.seconds(took))
     return timed(name, what, took, limit, uncertainty)
