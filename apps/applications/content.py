@@ -24,7 +24,7 @@ from apps.schedules import permitted
 from apps.targets.applications import objectives
 from engine.assessment.commands import estimates
 from engine.assessment.lists import selection
-from engine.formats.text import count, join, recovery_time
+from engine.formats.text import count, join, recovery_time, seconds
 from engine.records.verdict import Verdict
 
 BARS: dict[str, str] = {Verdict.HELD: "up", Verdict.VIOLATED: "down", Verdict.UNKNOWN: "part"}
@@ -94,9 +94,10 @@ def recovery_in_words(result: ListedResult) -> str:
 def lost_in_words(result: ListedResult) -> str:
     if result.lost is None:
         return "Can't tell" if result.written else "Not checked"
+    time = f", over {seconds(result.lost_for)}" if result.lost_for else ""
     if not result.written:
-        return count(result.lost, "write") if result.lost else "None"
-    return f"{f'{result.lost:,}' if result.lost else 'None'} of {count(result.written, 'write')}"
+        return count(result.lost, "write") + time if result.lost else "None"
+    return f"{f'{result.lost:,}' if result.lost else 'None'} of {count(result.written, 'write')}{time}"
 
 
 def offer_value(test: ListedTest) -> str:

@@ -5,7 +5,7 @@ import re
 import pytest
 import yaml
 
-from apps.applications import lookup
+from apps.applications import content, lookup
 from apps.applications.files import exporting
 from apps.assessments.lists import basis, editing, running
 from apps.assessments.lists.models import ListedResult
@@ -128,3 +128,4 @@ def test_earlier_runs_of_a_new_test_keep_their_loss_and_their_rollback(test_list
     editing.add_experiment(test_list, experiment, "ada")
     row = ListedResult.objects.get()
     assert (row.lost, row.lost_for, row.needed_rollback) == (400, 20.0, True)
+    assert content.lost_in_words(row).replace("\xa0", " ") == "400 writes, over 20.0 s"
