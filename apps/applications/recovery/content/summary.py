@@ -120,14 +120,20 @@ def changes_of_objectives(figures: Figures, period: Period) -> Iterator[str]:
 
 def not_covered(figures: Figures, period: Period) -> Iterator[str]:
     gaps = figures.not_covered
-    if gaps.never_run:
-        yield f"Never tested: {', '.join(f'“{test.title}”' for test in gaps.never_run)}."
-    if gaps.not_run_in_period:
-        yield f"Not tested in this period: {', '.join(f'“{test.title}”' for test in gaps.not_run_in_period)}."
-    if outdated := [test for test in figures.tests if test.state == states.OUTDATED and test.runs]:
-        yield f"Passed, but outdated at the end: {', '.join(f'“{test.title}”' for test in outdated)}."
+    groups = {
+        "Never tested": [test for test in gaps.never_run if not test.runs],
+        "Only inconclusive runs": [test for test in gaps.never_run if test.runs],
+        "Not tested in this period": list(gaps.not_run_in_period),
+        "Passed, but outdated": [
+            test for test in figures.tests if test.state == states.OUTDATED and test.runs
+        ],
+    }
+    for words, tests in groups.items():
+        if tests:
+            yield f"{words}: {', '.join(f'“{test.title}”' for test in tests)}."
     if unchecked := [test for test in figures.tests if test.latest and test.latest.lost is None]:
-        yield f"Data loss was not checked in {list_in_words(f'“{test.title}”' for test in unchecked)}."
+        named = list_in_words(f"“{test.title}”" for test in unchecked)
+        yield f"Data loss was not checked in {'any test' if figures.max_lost_writes.worst is None else named}."
     yield from _skipped_runs(figures, period)
     if figures.runs:
         yield f"All tests ran in the environment {gaps.environment}, {_load_in_words(gaps.load)}."

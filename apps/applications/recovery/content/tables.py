@@ -73,7 +73,7 @@ def _recovery_cell(run: RunOfTest | None, others: Sequence[RunOfTest] = ()) -> C
         return Cell(NOTHING)
     is_bad, note = run.meets_rto is False or not run.has_recovered, ""
     if run.needed_rollback and run.has_recovered:
-        note = "after the rollback"
+        note = "needed the rollback"
     elif not is_bad and (exceeding := [other for other in others if other.meets_rto is False]):
         worst = max(exceeding, key=lambda other: (not other.has_recovered, other.recovery_time or 0.0))
         note = f"at worst {uncapitalize(words.recovery_in_words(worst))}"
@@ -99,7 +99,8 @@ def failures(figures: Figures, period: Period) -> Iterator[Row]:
             if own[0].verdict == Verdict.VIOLATED:
                 series.append((own, next(iter(following), None), isinstance(test, FormerTest)))
     for failed, passed, is_former in sorted(series, key=lambda each: each[0][0].at):
-        last, why = failed[-1], words.why_failed(failed[-1])
+        last = failed[-1]
+        is_explained = last.meets_rto is False or words.is_loss_too_high(last)
         if passed:
             after = Cell(f"Passed again {day_and_run(passed.at, passed.run, period)}", url=_run_url(passed))
         else:
@@ -108,7 +109,7 @@ def failures(figures: Figures, period: Period) -> Iterator[Row]:
         yield {
             "Test": Cell(last.title, url=_run_url(last)),
             "Failed": Cell(" to ".join(days), count(len(failed), "run")),
-            "Last failed run": Cell(why, private_note=last.text if why == words.OTHER_REASON else ""),
+            "Last failed run": Cell(words.why_failed(last), private_note="" if is_explained else last.text),
             "Afterwards": after,
         }
 

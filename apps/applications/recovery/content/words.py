@@ -11,7 +11,6 @@ from engine.records.verdict import Verdict
 
 NOTHING = "–"
 OBJECTIVES = {"rto": "RTO", "rpo": "RPO", "max_lost_writes": "limit on lost writes"}
-OTHER_REASON = "Failed on another expectation of the test"
 MAX_NAMED = 6  # days, runs or tests in one phrase
 
 
@@ -82,4 +81,4 @@ def why_failed(run: RunOfTest) -> str:
         reasons.append(f"{count(run.lost, 'write')} lost{span}")
     if run.is_rolled_back is False:
         reasons.append("Rollback not verified")
-    return " · ".join(reasons) or OTHER_REASON
+    return " · ".join(reasons) or "Failed on another expectation of the test"
