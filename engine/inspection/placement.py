@@ -10,7 +10,7 @@ from engine.inspection import follower_kinds
 from engine.inspection.configuration import node_settings
 from engine.target import Target, is_place_name
 
-TIMEOUT = 3.0  # seconds for all nodes
+TIMEOUT = 5.0  # seconds for all nodes
 Settings = Callable[[str], Mapping[str, str]]  # returns each node's value of the setting with this name
 
 

@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 
@@ -54,6 +54,8 @@ class Described:
     file: Experiment
     application: ApplicationFile
     failover_command: str = ""
+    # The zones that nodes have reported, by service and node. A node that is slow to answer later keeps its zone.
+    _zones: dict[tuple[str, str], str] = field(default_factory=dict, compare=False)
 
     @classmethod
     def read(cls, file: Path) -> "Described":
@@ -166,7 +168,15 @@ class Described:
 
     def found(self) -> "Described":
         """With the nodes that selectors find, and their zones. The plan lists a service without any as not tested."""
-        return replace(self, services=tuple(map(_with_nodes, self.services)))
+        return replace(self, services=tuple(self._add_zones(_with_nodes(each)) for each in self.services))
+
+    def _add_zones(self, service: Target) -> Target:
+        nodes = (
+            replace(n, zone=n.zone or self._zones.get((service.name, n.name), "")) for n in service.nodes
+        )
+        service = add_reported_zones(replace(service, nodes=tuple(nodes)))
+        self._zones.update({(service.name, node.name): node.zone for node in service.nodes})
+        return service
 
 
 def _chooses_tests(options: Options) -> bool:
@@ -177,7 +187,7 @@ def _chooses_tests(options: Options) -> bool:
 
 def _with_nodes(service: Target) -> Target:
     try:
-        return add_reported_zones(drivers.find(service))
+        return drivers.find(service)
     except EngineError as error:
         _warn(f"note: Can't find the nodes of {service.name}. {error}")
     return service

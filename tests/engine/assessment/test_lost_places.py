@@ -16,6 +16,7 @@ from engine.experiment.until import Until
 from engine.formats import units
 from engine.judge.result_parts.journey_result import Backlog
 from engine.records.causes import Cause, Reason
+from engine.run.commands.assess_file import Described
 from engine.target import Target
 from tests.support.databases.kafka_settings import reported_settings
 from tests.support.records import assessed, lost_places
@@ -191,6 +192,15 @@ def test_one_part_that_did_not_last_keeps_the_test_from_passing():
     short = replace(first, untested=Reason("ended early", Cause.CUT_SHORT), untested_cause=Cause.CUT_SHORT)
     tried = replace(tried, result=replace(tried.result, faults=(short, *others)))
     assert [test.verdict for test in report(plan, [tried]).tests] == ["unknown"]
+
+
+def test_a_broker_of_a_file_keeps_its_rack_if_it_does_not_answer_again(monkeypatch):
+    reported_settings(monkeypatch, racks := {"k1": "a", "k2": "a"})
+    nodes = [{"name": "k1", "address": "127.0.0.1:1"}, {"name": "k2", "address": "127.0.0.1:2", "zone": "b"}]
+    described = Described.of_document({"targets": [{"name": "kafka", "kind": "kafka", "nodes": nodes}]})
+    for _ in range(2):
+        assert [node.zone for node in described.found().services[0].nodes] == ["a", "b"]
+        racks.clear()
 
 
 def test_a_file_names_one_zone_or_all():

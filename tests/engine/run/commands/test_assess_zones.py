@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from engine.assessment import Options, Try
+from engine.assessment import Options, Plan, Try
 from engine.assessment.plans import planning
 from engine.assessment.reports.reporting import report
 from engine.assessment.runs.findings import findings_of
@@ -32,7 +32,7 @@ def test_a_zone_fails_for_its_placement_and_passes_once_the_nodes_are_spread(
         tmp_path_factory.mktemp("zones"), {"api1": "a", "api2": "a", "db1": "a", "db2": "b"}
     ) as zones:
 
-        def assess():
+        def assess() -> tuple[Plan, list[Try], Experiment]:
             api, db = map(Target.from_dict, zones.services())
             services = (replace(api, depends_on=("db",)), db)
             plan = planning.plan(services[0], services, JOURNEYS, OPTIONS)
