@@ -32,10 +32,6 @@ def _of_several(found: Sequence[Place]) -> list[Place]:
     return [place for place in found if sum(other.kind == place.kind for other in found) > 1]
 
 
-def title_of(place: Place) -> str:
-    return f"{capitalize(str(place))} is lost"
-
-
 def with_placement(summary: Service, service: Target, quorum: Quorum) -> Service:
     """Returns a plan's summary of the service, with the places of its nodes and its quorum."""
     words = {node.name: [place.word for place in places.places_of(node)] for node in service.nodes}

@@ -1,10 +1,12 @@
 """A zone or a host: a place whose nodes fail together."""
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal
 
 from engine.errors import Refused
+from engine.formats.text import capitalize
 from engine.target import Node, Target
 
 PlaceKind = Literal["zone", "host"]
@@ -17,7 +19,9 @@ class Place:
     name: str
 
     def __str__(self) -> str:
-        return f"{self.kind} {self.name}"
+        """Returns `zone a`, or only the name if that is `zone-a`."""
+        names_kind = re.match(rf"{self.kind}[\W\d_]", self.name, re.IGNORECASE)
+        return self.name if names_kind else f"{self.kind} {self.name}"
 
     @property
     def word(self) -> str:
@@ -27,7 +31,7 @@ class Place:
     @property
     def loss(self) -> str:
         """The title of its loss, such as `Zone a is lost`."""
-        return f"{self.kind.capitalize()} {self.name} is lost"
+        return f"{capitalize(str(self))} is lost"
 
     def nodes_of(self, service: Target) -> list[Node]:
         return [node for node in service.nodes if self in places_of(node)]

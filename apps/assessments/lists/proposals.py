@@ -82,7 +82,7 @@ def _warnings_about_places(test_list: ListOfTests, planned: Planned) -> list[str
     for gap in planned.plan.not_tested:
         if place := place_lost_in(gap.question):
             why = as_team_reads(f"{gap.reason} {gap.remedy}".rstrip(), test_list, planned.involved)
-            warnings.append(f"“{placement.title_of(place)}” can't run. {why}")
+            warnings.append(f"“{place.loss}” can't run. {why}")
     return warnings
 
 

@@ -37,7 +37,7 @@ def of(plan: Plan, record: Record, coverage: Table, findings: Sequence[Finding])
     }
     for name in (*steps, *(gap.question for gap in plan.not_tested if not plan.journeys)):
         if place := place_lost_in(name):
-            titles[name] = placement.title_of(place)
+            titles[name] = place.loss
     for name, title in titles.items():
         own = [row for row in coverage.rows if row.question == name]
         if step := steps.get(name):

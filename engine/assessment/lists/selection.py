@@ -41,7 +41,7 @@ def tests_in(plan: Plan, steps: Sequence[Step]) -> Iterator[PlannedTest]:
 def title_pattern(place: Place, plan: Plan | None = None) -> str:
     """Returns the title of a test, with `{caller}` and `{dependency}` in place of the names."""
     if lost := place_lost_in(place.question):
-        return placement.title_of(lost).replace("{", "{{").replace("}", "}}")
+        return lost.loss.replace("{", "{{").replace("}", "}}")
     if question := of_cluster.every().get(place.question):
         has_leader = not (plan and plan.store) or plan.store.has_leader
         nodes = planned_service(plan, plan.entry).nodes if plan else 0

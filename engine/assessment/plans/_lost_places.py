@@ -53,7 +53,7 @@ class LossPlanner:
             raise Refused(
                 f"The name of this {place.kind} is too long.", f"Use at most {MAX_PLACE_NAME} characters."
             )
-        entry, title = self.scope.entry, placement.title_of(place)
+        entry, title = self.scope.entry, place.loss
         hit = [service for service in self.scope.services if place.nodes_of(service)]
         kill = self._plan_kill(place, hit)
         for service in hit:

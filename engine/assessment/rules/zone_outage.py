@@ -115,9 +115,10 @@ def _without_takeover(observation: Observation, spots: list[WeakSpot]) -> list[s
 def _explain(
     observation: Observation, place: Place, harm: str, journeys: list[Seen], chart: str = ""
 ) -> Outcome:
-    """Without a weak spot, only a fault that outlasted a failover shows that the other nodes don't take over."""
+    """Without a weak spot, only a fault that outlasted a failover and the RTO shows that no other node takes over."""
     spots, lasted = _weak_spots(observation, place), text.seconds(observation.duration)
-    needed = max([FAILOVER_TIME, *(service.failover for service in observation.plan.services)])
+    failovers = (service.failover for service in observation.plan.services)
+    needed = max(FAILOVER_TIME, observation.plan.objectives.rto or 0.0, *failovers)
     if not spots and observation.duration < needed and observation.has_recovered:
         reason = f"The outage lasted until {place} was back after {lasted}, too soon for a failover."
         return NotMeasured(reason, "Allow longer faults.", is_inconclusive=True)

@@ -6,6 +6,7 @@ It only decides when the fault may end, and in doubt lets it go on. The analysis
 from pathlib import Path
 
 import numpy as np
+from numpy.typing import NDArray
 
 from engine.journeys import recorded
 from engine.journeys.marks import Marks
@@ -16,7 +17,17 @@ from engine.run.live_figures.live_metrics import LiveMetrics
 from engine.runtime.clock import NS, now_ns
 
 SLACK = 2 * NS  # for the next write, and for the next reading of a data check
-MIN_ARRIVED = 5  # passes in a row, since only some may go to a stalled partition
+MIN_ARRIVED = 20  # passes in a row, since only some may go to a stalled partition
+GAPS = 10  # times the usual distance of two missing passes. Fewer in a row may arrive by luck.
+
+
+def has_stall_ended(arrived: NDArray[np.bool_]) -> bool:
+    """Takes whether each overdue pass has arrived, the oldest first. Lost passes stay missing, unlike late ones."""
+    missing = np.flatnonzero(~arrived)
+    if not len(missing):
+        return len(arrived) >= MIN_ARRIVED
+    usual_gap = (missing[-1] - missing[0] + 1) / len(missing)
+    return bool(len(arrived) - 1 - missing[-1] >= max(MIN_ARRIVED, GAPS * usual_gap))
 
 
 class UserRecovery:
@@ -67,5 +78,5 @@ class UserRecovery:
         calm = arrivals[arrivals["listed_at"] < self._began]
         usual = int((calm["absent_at"] - marks.due(calm["number"])).max(initial=0))
         began = marks.due(acknowledged)
-        latest = acknowledged[(began > self._began) & (began < now - usual - SLACK)][-MIN_ARRIVED:]
-        return bool(len(latest) and np.isin(latest, arrivals["number"]).all())
+        overdue = acknowledged[(began > self._began) & (began < now - usual - SLACK)]
+        return has_stall_ended(np.isin(overdue, arrivals["number"]))

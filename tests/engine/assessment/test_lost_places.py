@@ -179,6 +179,19 @@ def test_an_outage_of_spread_nodes_blames_no_placement_and_needs_a_second_run():
     assert (test.verdict, "too soon for a failover" in test.text) == ("unknown", True)
 
 
+def test_spread_nodes_are_not_blamed_for_a_fault_that_ended_before_the_rto():
+    plan = planned(services(SPREAD), (ZONE_A,), objectives=Objectives(rto=60.0))
+    shown = report(plan, [run(plan, DOWN), run(plan, DOWN, "2")])
+    assert (list(shown.findings), [test.verdict for test in shown.tests]) == ([], ["unknown"])
+
+
+@pytest.mark.parametrize(
+    ("zone", "title"), [("zone-a", "Zone-a is lost"), ("zone1", "Zone1 is lost"), ("zones", "Zone zones is lost")]
+)
+def test_a_title_does_not_repeat_the_word_zone(zone, title):
+    assert title in [step.title for step in planned(services({"shop": [zone, "b"]})).steps]
+
+
 def test_lost_data_fails_the_test():
     plan = planned(services(SPREAD), (ZONE_A,))
     (finding,) = report(plan, [run(plan, Taken(lost={"stored": 3}))]).findings
