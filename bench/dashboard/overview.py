@@ -1,6 +1,7 @@
 """The processor time of the Overview with 500 services and 50,000 runs: `python -m bench.overview [SERVICES RUNS]`.
 
 Each service has two defects, an incident and 30 days of monitoring, and runs nightly. One in 20 is down, and one in 10 got worse.
+Each experiment is a test of its application, and one service in 50 has an RTO.
 The member is in a team with four fifths of the services.
 The periodic task has taken its snapshots, and five runs have ended since. No rendered part is reused.
 The figure is the median of 25 requests, on the large stack that the web process uses.
@@ -40,12 +41,15 @@ def fill(services: int, runs: int) -> None:
 
     from apps.dashboard import tasks
     from apps.runs.models import Run
-    from tests.support.rows import large_board
+    from apps.targets.models import Target
+    from tests.support.rows import large_board, stored_lists
 
     large_board.RUN_INTERVAL = timedelta(days=1) / services
     with transaction.atomic():
         large_board.fill(services, runs, live=3, hours=720)
         large_board.add_trouble()
+        stored_lists.fill_lists()
+        Target.objects.filter(name__regex="[05]0$").update(rto=30)
         User.objects.create_superuser("administrator")
         large_board.member()
     tasks.snapshot()
