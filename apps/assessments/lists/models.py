@@ -184,7 +184,14 @@ class ListedResult(models.Model):
 
     class Meta:
         ordering = ["-at", "-pk"]
-        indexes = [models.Index(fields=["test", "at"], name="results_of_test")]
+        indexes = [
+            models.Index(  # has all that the Overview sums up
+                fields=["test", "at", "verdict", "version", "is_repeat", "is_scheduled", "tests_alerts",
+                        "recovery_time", "has_recovered", "needed_rollback", "assessment"],
+                name="results_in_period",
+            ),
+            models.Index(fields=["run"], condition=Q(details__isnull=True), name="results_without_details"),
+        ]  # fmt: skip
 
     def __str__(self) -> str:
         return f"test {self.test_id} in run {self.run_id}: {self.verdict}"

@@ -14,7 +14,7 @@ def follow_states(trials: Trials) -> Trials:
     runs = {trial.run for own in trials.values() for trial in own}
     with everything():  # a score is the same for each reader
         tests = ListedTest.objects.listed().filter(results__run__in=runs).select_related("test_list")
-        found = states.of_tests(dict.fromkeys(tests))
+        found = states.of_tests(dict.fromkeys(tests), recent=0)
     decided = [(each, each.result.run_id) for each in found if each.result]
     failed = {run for each, run in decided if each.state == states.FAILED and each.test.experiment_id}
     outdated = {run for each, run in decided if each.state == states.OUTDATED}

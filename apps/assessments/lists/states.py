@@ -24,7 +24,7 @@ RECENT = 6  # results of each test that are read
 
 @dataclass(frozen=True)
 class StateOfTest:
-    """`result` is the latest one with a verdict. `recent` are the latest of any kind, oldest first."""
+    """`result` is the latest one with a verdict. `recent` are the latest of any kind, oldest first, if they were read."""
 
     test: ListedTest
     state: str
@@ -60,14 +60,16 @@ class Version(NamedTuple):
     last_at: datetime
 
 
-def of_tests(tests: Iterable[ListedTest], version: str = "") -> list[StateOfTest]:
+def of_tests(tests: Iterable[ListedTest], version: str = "", recent: int = RECENT) -> list[StateOfTest]:
     """Returns the present state of each test, with a fixed number of queries. Each must have its `test_list` loaded.
 
     With `version`, only the results of that version count, and no later version outdates them.
     """
     if not (tests := list(tests)):
         return []
-    return _find_states(basis.Present({test.test_list.entry_id for test in tests}).of_tests(tests), version)
+    return _find_states(
+        basis.Present({test.test_list.entry_id for test in tests}).of_tests(tests), version, recent=recent
+    )
 
 
 def of_applications(entries: Iterable[int], version: str = "") -> dict[int, list[StateOfTest]]:
@@ -95,14 +97,17 @@ def _by_entry(states: Iterable[StateOfTest]) -> dict[int, list[StateOfTest]]:
 
 
 def _find_states(
-    bases: Mapping[ListedTest, basis.Basis], version: str = "", moment: datetime | None = None
+    bases: Mapping[ListedTest, basis.Basis],
+    version: str = "",
+    moment: datetime | None = None,
+    recent: int = 0,
 ) -> list[StateOfTest]:
     """`bases` says what each test rested on at the `moment`, which is now unless it is given."""
     if not bases:
         return []
     results = _results_before(moment).filter(test__in=[test.pk for test in bases])
     results = results.filter(version=version) if version else results
-    recent, decided = _newest(results, RECENT), _newest(results.exclude(verdict=Verdict.UNKNOWN), 1)
+    latest, decided = _newest(results, recent), _newest(results.exclude(verdict=Verdict.UNKNOWN), 1)
     versions = {} if version else versions_of({test.test_list_id for test in bases}, moment)
     then = min(moment, timezone.now()) if moment else timezone.now()
 
@@ -118,7 +123,7 @@ def _find_states(
             state = FAILED
         else:
             state = OUTDATED if (why := why_outdated(test, result)) else PASSED
-        return StateOfTest(test, state, why, result, recent[test.pk])
+        return StateOfTest(test, state, why, result, latest[test.pk])
 
     return [state_of(test) for test in bases]
 
@@ -168,7 +173,8 @@ def tally(states: Sequence[StateOfTest]) -> Tally:
 def _newest(results: QuerySet[ListedResult], number: int) -> dict[int, list[ListedResult]]:
     """Returns so many of each test's newest results, oldest first."""
     rank = Window(RowNumber(), partition_by="test", order_by=[F("at").desc(), F("pk").desc()])
-    keys = list(results.order_by().annotate(rank=rank).filter(rank__lte=number).values_list("pk", flat=True))
+    ranked = results.order_by().annotate(rank=rank).filter(rank__lte=number)
+    keys = list(ranked.values_list("pk", flat=True)) if number else []
     found = defaultdict(list)
     for result in ListedResult._base_manager.filter(pk__in=keys).order_by("at", "pk"):
         found[result.test_id].append(result)

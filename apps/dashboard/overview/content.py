@@ -40,7 +40,7 @@ from apps.schedules.models import Schedule
 from apps.schedules.upcoming import next_starts
 from apps.targets.applications import Application, objectives
 from apps.targets.models import Target
-from engine.assessment import kinds
+from engine.assessment import kinds, wording
 from engine.formats.text import count
 
 MAX_INCIDENTS = 3
@@ -243,8 +243,11 @@ class Overview:
 
     @cached_property
     def fix_first(self) -> list[DefectRow]:
-        habits = finding_list.by_habit(finding_list.open_defects()[: MAX_DEFECTS * MAX_CALLS])[:MAX_DEFECTS]
-        return [describe(own[0], len(own), is_public=self.is_public) for own in habits]
+        rows = finding_list.open_defects().values_list("pk", finding_list.habit())[: MAX_DEFECTS * MAX_CALLS]
+        habits = wording.by_habit(rows, lambda row: row[1])[:MAX_DEFECTS]
+        calls = {own[0][0]: len(own) for own in habits}
+        first = finding_list.open_defects().filter(pk__in=calls)
+        return [describe(row, calls[row.pk], is_public=self.is_public) for row in first]
 
     @property
     def nothing_to_fix(self) -> str:
