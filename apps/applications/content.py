@@ -289,12 +289,10 @@ def _longest_recovery(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
 
 
 def _most_lost(decided: Sequence[StateOfTest]) -> tuple[str, str, str]:
-    checked = [
-        (each.result.lost, each.test) for each in decided if each.result and each.result.lost is not None
-    ]
+    checked = [(each.result, each.test) for each in decided if each.result and each.result.lost is not None]
     if not checked:
         return "Not checked", "unknown", ""
-    lost, test = max(checked, key=lambda pair: pair[0])
-    if lost:
-        return count(lost, "write"), "bad", test.title
+    result, test = max(checked, key=lambda pair: (pair[0].lost_for or 0.0, pair[0].lost or 0))
+    if result.lost:
+        return lost_in_words(result), "bad", test.title
     return "None", "ok", f"in {count(len(checked), 'test')} with a data check"

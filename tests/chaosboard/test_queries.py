@@ -15,10 +15,11 @@ __all__ = ["state"]
 pytestmark = pytest.mark.django_db
 
 MAX_QUERIES = 15
-# Its journeys, findings, assessment and resources, and for its templates the arrows, its neighbors and their journeys
-MORE = {"targets:detail": 10}
-# Whether a node may run on another host, the services to mark as stateless, and the name of the application
-MORE["assessments:plan"] = 8
+# Its journeys, findings, assessment and resources, and for its templates the arrows, its neighbors and their journeys,
+# and for its score the tests of its runs
+MORE = {"targets:detail": 11}
+# Whether a node may run on another host, the services to mark as stateless, and the application's name and objectives
+MORE["assessments:plan"] = 9
 MORE |= {"experiments:detail": 12, "experiments:edit": 9}  # the present names of the services, and its lists
 MORE |= {"assessments:detail": 2, "experiments:templates": 1}  # its links, and the names in the environment
 MORE["map"] = 4  # the applications on the page, and which of their assessments count

@@ -179,7 +179,7 @@ class ObjectivesOverTime:
         self._limits = [Objectives.from_dict(limits) for _, limits in rows] or [_present_objectives(entry)]
         self.recorded_since = self._times[0] if rows else timezone.now()
 
-    def at(self, moment: datetime) -> Objectives:
+    def objectives_at(self, moment: datetime) -> Objectives:
         return self._limits[max(bisect_right(self._times, moment) - 1, 0)]
 
     def changes(self) -> Iterator[tuple[datetime, Objectives, Objectives]]:

@@ -9,6 +9,7 @@ from django.db.models import Q
 from django.urls import reverse
 
 from apps.assessments import finding_list
+from apps.assessments.lists.period.findings import defects_open_at
 from apps.assessments.models import Finding
 from apps.dashboard.overview import defects
 from apps.dashboard.overview.services import Service
@@ -53,8 +54,8 @@ class DefectEvent(NamedTuple):
     settings: str = ""  # as `Change.settings`, of a fix
 
 
-def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
-    """Returns the last event of each open or fixed defect, the most harmful first."""
+def defect_events(start: datetime, end: datetime, *, is_past: bool) -> list[DefectEvent]:
+    """Returns the last event of each defect that is open or fixed, or was so in the past. The most harmful come first."""
     columns = (
         "finding",
         "kind",
@@ -63,8 +64,9 @@ def defect_events(start: datetime, end: datetime) -> list[DefectEvent]:
         "finding__harm",
         finding_list.habit("finding__"),
     )
-    events = finding_list.events(start, end).filter(Q(kind="fixed") | Q(finding__state=Finding.State.OPEN))
-    events = events.exclude(finding__state=Finding.State.ACCEPTED).reverse()
+    is_open = Q(finding__in=defects_open_at(end)) if is_past else Q(finding__state=Finding.State.OPEN)
+    is_fixed = Q(kind="fixed") & ~Q(finding__state=Finding.State.ACCEPTED)
+    events = finding_list.events(start, end).filter(is_open | is_fixed).reverse()
     latest = {row[0]: DefectEvent(*row) for row in events.values_list(*columns)}
     return sorted(latest.values(), key=lambda event: (event.harm, event.at), reverse=True)
 

@@ -97,7 +97,7 @@ class Overview:
 
     @property
     def parameters(self) -> dict[str, str]:
-        """Those that choose its period in an address."""
+        """These parameters choose its period in an address."""
         if self.days:
             return {"from": str(self.days.first), "to": str(self.days.last)}
         return {"period": str(self.period)}
@@ -115,12 +115,16 @@ class Overview:
         return Snapshots(set(self.services))
 
     @cached_property
+    def _present_scores(self) -> dict[int, ServiceScore]:
+        return self._snapshots.service_scores()
+
+    @cached_property
     def _scores(self) -> Snapshots | PastScores:
         return PastScores(set(self.services), self.end) if self.is_past else self._snapshots
 
     @cached_property
     def _service_scores(self) -> dict[int, ServiceScore]:
-        return self._scores.service_scores()
+        return self._scores.service_scores() if self.is_past else self._present_scores
 
     @cached_property
     def _open_defects(self) -> list[tuple[int, bool]]:
@@ -139,7 +143,7 @@ class Overview:
 
     @cached_property
     def _events(self) -> list[DefectEvent]:
-        return defect_events(self.start, self.end)
+        return defect_events(self.start, self.end, is_past=self.is_past)
 
     @cached_property
     def _open_incidents(self) -> list[story.Summary]:
@@ -169,7 +173,7 @@ class Overview:
             critical_defects=sum(is_critical for _, is_critical in self._open_defects),
             new_defects=len(new),
             fixed_defects=len(fixed),
-            tested_services=self._tested,
+            tested_services=_count_tested(self._service_scores),
             uptime=uptime,
             incidents=incidents,
             open_incidents=0
@@ -177,10 +181,6 @@ class Overview:
             else sum(not summary.incident.doubt for summary in self._open_incidents),
             **of_runs(self.start, self.end),
         )
-
-    @property
-    def _tested(self) -> int:
-        return sum(scored.tested_at is not None for scored in self._service_scores.values())
 
     @property
     def tiles(self) -> list[Tile]:
@@ -251,14 +251,14 @@ class Overview:
 
     @property
     def nothing_to_fix(self) -> str:
-        if not self._tested:
+        if not (tested := _count_tested(self._present_scores)):
             return "Nothing was tested yet. Run the tests of an application to find its defects."
-        return f"No open defects. Tested so far: {self._tested:,} of {count(len(self.services), 'service')}."
+        return f"No open defects. Tested so far: {tested:,} of {count(len(self.services), 'service')}."
 
     @cached_property
     def needs(self) -> list[attention.Item]:
         """These may quote errors, so only the page and the API have them."""
-        tested = ((key, self.services[key].name, one.tested_at) for key, one in self._service_scores.items())
+        tested = ((key, self.services[key].name, one.tested_at) for key, one in self._present_scores.items())
         return attention.for_overview(tested)
 
     @cached_property
@@ -285,3 +285,7 @@ class Overview:
         figures = self.figures
         runs = f"{figures.passed:,} of {count(figures.runs, 'run')} passed" if figures.runs else "No runs"
         return f"{runs}, {count(figures.open_defects, 'open defect')}" if figures.open_defects else runs
+
+
+def _count_tested(scores: dict[int, ServiceScore]) -> int:
+    return sum(scored.tested_at is not None for scored in scores.values())

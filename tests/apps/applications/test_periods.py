@@ -113,6 +113,8 @@ def test_the_overview_of_past_days_its_link_and_the_api_keep_their_figures(
     *now, later_score = shown("")
     assert (now, later_score > score) == ([0, 3, 0, ["20 s"]], True)
     assert shown(days) == (*then, score)
+    past = admin_client.get(f"/api/v1/overview?{days}").json()
+    assert (past["figures"]["new_defects"], [change["kind"] for change in past["changes"]]) == (1, ["new"])
     link = admin_client.post(f"/api/v1/overview/shares?{days}", {"days": 7}, "application/json").json()
     for page in (admin_client.get(f"/?{days}"), Client().get(link["url"])):
         assert all(words in page.text for words in ("1 of 3", "30 s", "as at the period's end"))

@@ -76,7 +76,7 @@ def test_an_objective_follows_the_latest_result_of_each_test(shop, admin_client)
     assert admin_client.get("/api/v1/overview").json()["objectives"][0]["worst"] == "41.0 s"
     page = words(admin_client, f"/applications/{shop.pk}/")
     assert "Recovery time (RTO 30 s) Exceeded" in page
-    assert "Data loss (RPO 5 s, max lost writes 0) Exceeded 3 writes" in page
+    assert "Data loss (RPO 5 s, max lost writes 0) Exceeded 3 of 100 writes, over 6.00 s" in page
     found = admin_client.get(f"/api/v1/applications/{shop.pk}").json()["objectives"]
     assert [(each["limit"], each["state"]) for each in found] == [
         (30, "exceeded"),

@@ -17,7 +17,7 @@ from apps.targets.models import Target
 ELSEWHERE = {"nowhere", "shared:report"}  # no page, and the report once more
 EXPORT = "/api/v1/applications/export"
 OVERVIEWS = ("home", "weekly:preview", "/api/v1/overview")
-MAX_OVERVIEW_QUERIES = 53  # it sums up all other pages
+MAX_OVERVIEW_QUERIES = 61  # it sums up all other pages
 
 
 def addresses(

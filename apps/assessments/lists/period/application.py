@@ -34,7 +34,9 @@ def figures_of(entry: Target, start: datetime, end: datetime) -> parts.Figures:
     results = list(wanted.defer("basis").order_by("at", "pk"))
     titles = {result.test_id: (result.details or {}).get("title", "An earlier test") for result in results}
     titles |= names.titles
-    described = {each.pk: describe_run(each, titles[each.test_id], limits.at(each.at)) for each in results}
+    described = {
+        each.pk: describe_run(each, titles[each.test_id], limits.objectives_at(each.at)) for each in results
+    }
     runs = tuple(run for run in described.values() if run.at >= start)
     by_test = defaultdict(list)
     for run in runs:
@@ -91,7 +93,7 @@ def _incidents(
     for summary in story.summaries(rows.order_by("began_at", "pk")):
         incident = summary.incident
         duration = min(incident.lasted, (end - incident.began_at).total_seconds())
-        rto = limits.at(incident.began_at).rto
+        rto = limits.objectives_at(incident.began_at).rto
         yield parts.RealIncident(
             id=incident.pk,
             service=names.get(incident.target_id, incident.target.name),
