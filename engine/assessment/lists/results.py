@@ -178,7 +178,8 @@ def _with_figures(result: ResultOfTest, observations: Sequence[Observation]) -> 
     if not observations:
         return result
     outages = {each.fault.id: objective_figures.outage_under(each) for each in observations}
-    times, loss = [outage.seconds for outage in outages.values()], objective_figures.loss_under(observations)
+    times = [None if outage.doubt else outage.seconds for outage in outages.values()]
+    loss = objective_figures.loss_under(observations)
     for observation in observations:
         result = _apply_rto(result, observation, outages[observation.fault.id])
     is_bound = any(outage.is_lower_bound for outage in outages.values()) and not result.misses_rto
@@ -213,6 +214,10 @@ def _apply_rto(result: ResultOfTest, observation: Observation, outage: Outage) -
         return replace(result, is_answered=False, text=f"{result.text} {why}".lstrip())
     else:
         return result
+    if outage.doubt:
+        return replace(
+            result, is_answered=False, text=f"{result.text} RTO not tested: {outage.doubt}.".lstrip()
+        )
     return replace(result, misses_rto=True, text=f"{why} {result.text}".rstrip())
 
 

@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 from engine.assessment.cluster import measured
 from engine.assessment.signs.observations import Observation
+from engine.judge.result_parts.journey_result import Backlog
+from engine.judge.result_parts.recovery_result import ENDS_WITH_BACKLOG, Recovery
 
 
 class DataLoss(NamedTuple):
@@ -19,6 +21,7 @@ class Outage(NamedTuple):
     after_rollback: float = 0.0  # the part of it
     has_ended: bool = True
     is_lower_bound: bool = False
+    doubt: str = ""  # why it may have been shorter, such as an overloaded host
 
 
 def loss_under(observations: Sequence[Observation]) -> DataLoss:
@@ -56,17 +59,23 @@ def outage_under(observation: Observation) -> Outage:
     backlogs = [each for each in observation.result.backlogs if each.fault in observation.fault_ids]
     if not all(under.recovered for under in journeys) or any(backlog.is_open for backlog in backlogs):
         return Outage(None, has_ended=False)
-    if observation.recovery_doubt:
-        return Outage(None)
     outages = [
-        Outage(under.time_to_recover_from_injected or 0.0, under.time_to_recover_from_healed or 0.0)
+        Outage(
+            under.time_to_recover_from_injected or 0.0,
+            under.time_to_recover_from_healed or 0.0,
+            doubt=observation.recovery_doubt,
+        )
         for under in journeys
     ]
-    outages += [
-        Outage(backlog.excess, backlog.after_rollback, is_lower_bound=backlog.is_lower_bound)
-        for backlog in backlogs
-    ]
+    outages += [_wait_for_work(backlog, observation.result.user_recovery) for backlog in backlogs]
     return max(outages, key=lambda outage: outage.seconds or 0.0, default=Outage(None))
+
+
+def _wait_for_work(backlog: Backlog, of_run: Recovery) -> Outage:
+    """If the run's recovery ended with this backlog, its time also covers the errors that came before."""
+    is_last = of_run.work in ENDS_WITH_BACKLOG and of_run.recovered_at == backlog.end
+    seconds = of_run.time_to_recover_from_injected if is_last else backlog.excess
+    return Outage(seconds, backlog.after_rollback, is_lower_bound=backlog.is_lower_bound)
 
 
 def _pause_of_writes(observation: Observation) -> Outage:
@@ -74,6 +83,7 @@ def _pause_of_writes(observation: Observation) -> Outage:
         return Outage(None)
     if not (pause := measured.pause(observation.result)):
         return Outage(0.0)
-    if pause.in_doubt or not pause.resumed:
-        return Outage(None, has_ended=pause.resumed)
-    return Outage(pause.duration, pause.after_rollback or 0.0)
+    if not pause.resumed:
+        return Outage(None, has_ended=False)
+    doubt = (observation.result.doubt or "the measurement is uncertain") if pause.in_doubt else ""
+    return Outage(pause.duration, pause.after_rollback or 0.0, doubt=doubt)

@@ -23,7 +23,8 @@ FIRST_PASSES = 10  # in a row, for which the start leaves time
 
 def _counts_calls(experiment: Experiment) -> bool:
     """Returns whether the run counts the application's calls, to which the requests of a data check would add some."""
-    is_assessing_calls = experiment.pace and not any(step.loss for step in experiment.faults)
+    awaits_recovery = any(step.until and step.until.recovered for step in experiment.faults)
+    is_assessing_calls = experiment.pace and not awaits_recovery
     return bool(is_assessing_calls or experiment.expect.calls_per_pass or experiment.expect.call_factor)
 
 

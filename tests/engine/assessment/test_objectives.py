@@ -7,6 +7,7 @@ import pytest
 from engine.assessment import Plan, Try
 from engine.assessment.reports.reporting import report
 from engine.experiment.objectives import Objectives
+from engine.judge.result import Users
 from engine.judge.result_parts.cluster_result import WritePause
 from engine.judge.result_parts.journey_result import Backlog, Loss
 from engine.records.verdict import Verdict
@@ -89,6 +90,28 @@ def test_late_work_is_the_recovery_time_of_a_question(rto, verdict):
 
     test = of_shop(Objectives(rto=rto), "worker", Taken(), delay)
     assert (test.verdict, test.recovery_time) == (verdict, 87.0)
+
+
+def test_a_question_has_the_recovery_time_of_its_run_if_late_work_continued_the_errors():
+    def delay(result):
+        result = with_effects(result, backlog=Backlog("f0", 8.0, 48.0))
+        whole = replace(
+            result.user_recovery, work="late", recovered_at=48.0, time_to_recover_from_injected=45.0
+        )
+        return replace(result, users=Users("journeys", BOTH, whole))
+
+    assert of_shop(Objectives(rto=60), "worker", Taken(), delay).recovery_time == 45.0
+
+
+@pytest.mark.parametrize(("rto", "verdict"), [(4, "unknown"), (5, "held")])
+def test_an_overloaded_host_does_not_let_a_slow_failover_pass(rto, verdict):
+    def overload(result):
+        return changed(
+            replace(result, doubt="this host was overloaded"), pause=WritePause(INJECTED, 4.2, in_doubt=True)
+        )
+
+    test = of(assessed(at("leader-crash", overload), objectives=Objectives(rto=rto)), "leader-crash")
+    assert (test.verdict, test.recovery_time) == (verdict, None)
 
 
 def test_an_outage_that_lasted_as_long_as_a_planned_fault_does_not_fail_the_rto():
