@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from urllib.parse import urljoin
 
 from engine.formats.json_object import Json
@@ -29,6 +29,17 @@ class Dashboard:
         (journey,) = self.board.api("GET", journeys)["journeys"]
         assert journey["document"].get("effects"), "The set-up has proposed no data check."
         self.board.api("PUT", f"services/journeys/{journey['id']}", journey["document"] | {"rate": RATE})
+
+    def place_nodes(self, name: str, zones: Iterable[str], added: Sequence[Json] = ()) -> None:
+        """Gives each node of the service its zone, in the order of their addresses."""
+        (service,) = (each for each in self.board.api("GET", "services")["services"] if each["name"] == name)
+        nodes = [*sorted(service["nodes"], key=lambda node: node.get("address", "")), *added]
+        placed = [
+            {key: node[key] for key in ("name", "address", "driver") if node.get(key)} | {"zone": zone}
+            for node, zone in zip(nodes, zones, strict=True)
+        ]
+        kept = {key: service[key] for key in ("name", "kind", "depends_on")}
+        self.board.api("PUT", f"services/{service['id']}", kept | {"nodes": placed})
 
     def run_until_failed(self, document: Json) -> None:
         """Saves the experiment, and runs it. A run may be inconclusive on a busy host, or just meet its limit."""

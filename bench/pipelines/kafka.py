@@ -4,6 +4,7 @@ The consumer drops an order if its INSERT fails. All else has its defaults, or t
 """
 
 import json
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -20,6 +21,7 @@ PROGRAMS = Path(__file__).with_name("kafka_programs")
 BROKERS = {1: "127.0.1.21", 2: "127.0.1.22", 3: "127.0.2.21"}
 BOOTSTRAP = ",".join(f"{host}:9092" for host in BROKERS.values())
 APIS = ("127.0.1.11", "127.0.2.11")
+RACKS = {1: "a", 2: "a", 3: "b"}
 OFFSETS_PARTITIONS = 6
 SHORT_TIMEOUTS = (
     "broker.session.timeout.ms=4000",
@@ -47,7 +49,7 @@ backend api
 
 class Kafka(Pipeline):
     name = "kafka"
-    crash_names = ("database", "consumer", "coordinator", "broker")
+    crash_names = ("database", "consumer", "coordinator", "broker", "zone")
     url = "http://127.0.10.1:8080/orders"
     database = f"postgresql://shop:shop@{DATABASE_HOST}:5432/shop"
     libraries = ("confluent-kafka==2.17.0", "psycopg[binary]")
@@ -81,6 +83,7 @@ class Kafka(Pipeline):
             "POST", "services", {"name": "kafka", "kind": "kafka", "nodes": nodes, "force": True}
         )
         dashboard.set_up(self.url)
+        self._dashboard = dashboard
 
     def crash(self, name: str) -> Crash:
         match name:
@@ -96,9 +99,30 @@ class Kafka(Pipeline):
                 self._replicate_offsets()  # or else a leader that also coordinates shows a second defect
                 kill = _kill("kafka", "leader:orders-0", 15, limit=8)
                 return Crash([kill], ".*".join(SHORT_TIMEOUTS), self._shorten_timeouts)
+            case "zone":
+                return self._prepare_zone()
         kill = _kill("postgres", "all", 3, limit=30)
         kill["recovery"]["redelivery"] = "5s"
         return Crash([kill], "retry", partial(self._deploy_consumer, RETRY="1"))
+
+    def _prepare_zone(self) -> Crash:
+        """Zone a has one API, two brokers and the consumer. The database is in no zone, since it has no failover."""
+        self._replicate_offsets()
+        for service, zones in (("api", "ab"), ("kafka", RACKS.values()), ("consumer", "a")):
+            self._dashboard.place_nodes(service, zones)
+        loss = _kill("haproxy", "all", 70, limit=60) | {
+            "name": "Zone a is lost",
+            "faults": [{"for": "70s", "until": "recovered", "lose": {"zone": "a"}}],
+        }
+        return Crash([loss], "controllers of kafka.*node of consumer", self._spread_zones)
+
+    def _spread_zones(self) -> None:
+        """All zones are on one host, so moving a broker is only a new label."""
+        self._dashboard.place_nodes("kafka", "acb")
+        program = shutil.copy(PROGRAMS / "consumer.py", self.folder / "second_writer.py")
+        self.spawn("consumer", [self.python, program], self._consumer_settings)
+        added = {"name": "consumer2", "driver": {"process": {"match": str(program)}}}
+        self._dashboard.place_nodes("consumer", "ab", [added])
 
     def _format_broker(self, number: int) -> None:
         settings = {
