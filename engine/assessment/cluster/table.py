@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from engine import kinds
-from engine.assessment import paths, placement
+from engine.assessment import paths
 from engine.assessment.cluster import connection, measured, question, safer_client
 from engine.assessment.cluster.result import (
     FAILED,

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from engine.assessment import placement, questions
+from engine.assessment import questions
 from engine.assessment.cluster import question as of_cluster
 from engine.assessment.commands import estimates
 from engine.assessment.paths import service as planned_service
