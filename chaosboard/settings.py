@@ -102,6 +102,7 @@ MIDDLEWARE = [
     "chaosboard.serving.middleware.AssistantCalls",
     "django.contrib.messages.middleware.MessageMiddleware",
     "chaosboard.serving.middleware.Installs",
+    "chaosboard.serving.middleware.PdfRequests",
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "django_htmx.middleware.HtmxMiddleware",
     "axes.middleware.AxesMiddleware",
@@ -316,8 +317,6 @@ LOGGING = {
         "celery.app.trace": {"level": "WARNING"},
         "asyncssh": {"level": "WARNING"},
         "axes": {"level": "WARNING"},
-        "fontTools": {"level": "WARNING"},
-        "weasyprint": {"level": "ERROR"},  # it warns of each style rule that only browsers know
         "fido2": {"level": "WARNING"},
     },
 }

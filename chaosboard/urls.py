@@ -4,6 +4,7 @@ from django.views.generic import RedirectView
 
 from apps.applications.recovery import views as recovery
 from apps.monitors.heartbeats import views as heartbeats
+from apps.reports.files.rendering import progress
 from chaosboard import views
 from chaosboard.api import api
 from chaosboard.deactivation import views as deactivation
@@ -16,6 +17,7 @@ urlpatterns = [
     path("people/<int:pk>/deactivate/", deactivation.deactivate, name="deactivate"),
     path("people/<int:pk>/link/", deactivation.give_link, name="password_link"),
     path("", include("apps.reports.urls")),
+    path("exports/<str:key>", progress.show_step, name="export_step"),
     path("shared/recovery/<str:token>/", recovery.show_shared, name="shared_recovery"),
     path("shared/recovery/<str:token>/<slug:form>", recovery.show_shared, name="shared_recovery_file"),
     path("shared/", include("apps.reports.shared_urls")),

@@ -16,6 +16,7 @@ from apps.accounts import two_factor
 from apps.audit.log import record
 from apps.audit.models import Entry
 from apps.audit.origin import of_request
+from apps.reports.files.rendering import process, progress
 from chaosboard import access
 from chaosboard.mcp import USER_AGENT
 from chaosboard.serving import without_database
@@ -111,6 +112,24 @@ class Installs:
 
         with venv.serving(is_signed_in, tell):
             return self.get_response(request)
+
+
+class PdfRequests:
+    """Lets a browser follow the progress of its PDF, and asks a client to come back if too many are waiting."""
+
+    def __init__(self, get_response: Next) -> None:
+        self.get_response = get_response
+
+    def __call__(self, request: HttpRequest) -> HttpResponse:
+        with progress.track_request(request):
+            return self.get_response(request)
+
+    def process_exception(self, request: HttpRequest, error: Exception) -> HttpResponse | None:
+        if not isinstance(error, process.Busy):
+            return None
+        response = refuse(request, 503, "Can't create PDF: too many are waiting. Try again in a few seconds.")
+        response["Retry-After"] = "5"
+        return response
 
 
 class SiteAway(MiddlewareMixin):

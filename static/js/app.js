@@ -1,4 +1,5 @@
 // Behavior of all pages: theme, dialogs, times in the local time zone, countdowns.
+import './controls/pdf-download.js'
 import { keepFresh } from './refresh/refresh.js'
 import { listen } from './controls/keys.js'
 import { countdown } from './format.js'

@@ -36,6 +36,7 @@ OPEN = {
     "/login/sso/",
     "/login/sso/callback/",
     "/password/x/x/",
+    "/exports/x",
     "/favicon.ico",
     "/healthz",
     "/readyz",

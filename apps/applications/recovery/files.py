@@ -85,7 +85,7 @@ def _as_pdf(report: Report, is_public: bool) -> bytes:
     chart = report.document["chart"]
     context = {"report": report, "is_public": is_public, "drawing": chart and draw_chart(chart)}
     style = (pdf.STATIC / STYLE).read_text(encoding="utf-8")
-    return bytes(pdf.laid_out("applications/recovery/paper.html", context, style).write_pdf())
+    return pdf.render_pdf("applications/recovery/paper.html", context, style)
 
 
 class File(NamedTuple):

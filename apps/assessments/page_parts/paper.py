@@ -1,7 +1,7 @@
 """An assessment for a manager, as a PDF of two pages or behind a link: what to change first, and what users feel."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from apps.assessments import page, services
@@ -50,24 +50,25 @@ def as_pdf(assessment: Assessment) -> bytes:
 
 def fit_into_pdf(shown: dict[str, Any]) -> bytes:
     """Takes the context of `paper.html`, and leaves out what does not fit on the pages. Raises Refused."""
-    report, cards, matrix = shown["report"], shown["cards"], shown["matrix"]
-    shown["more_journeys"] = len(report.journeys[MAX_JOURNEYS:])
-    worst = sorted(matrix, key=lambda row: -sum(tile.pill == "bad" for tile in row.tiles))
+    report = shown["report"]
     most_pages = PAGES + (round(len(report.tests) / TESTS_PER_PAGE) if report.is_list else 0)
+    style = SHEET.read_text(encoding="utf-8")
+    return pdf.render_first_that_fits("assessments/paper.html", _shorten_stepwise(shown), style, most_pages)
+
+
+def _shorten_stepwise(shown: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yields the context in each of the SIZES."""
+    report, cards, matrix = shown["report"], shown["cards"], shown["matrix"]
+    worst = sorted(matrix, key=lambda row: -sum(tile.pill == "bad" for tile in row.tiles))
     for charts, findings, rows, untested in SIZES:
-        shown |= {
+        yield shown | {
             "cards": [
                 card if i < charts else card._replace(drawing=None) for i, card in enumerate(cards[:findings])
             ],
             "more_cards": len(cards[findings:]),
             "matrix": [row._replace(tiles=row.tiles[:MAX_JOURNEYS]) for row in worst[:rows]],
             "more_rows": len(matrix[rows:]),
+            "more_journeys": len(report.journeys[MAX_JOURNEYS:]),
             "most_untested": untested,
+            "traced": [call for call in report.calls if call.results],  # an appendix, on pages of its own
         }
-        document = pdf.laid_out("assessments/paper.html", shown, SHEET.read_text(encoding="utf-8"))
-        if len(document.pages) <= most_pages:
-            break
-    if traced := [call for call in report.calls if call.results]:  # an appendix, on pages of its own
-        shown["traced"] = traced
-        document = pdf.laid_out("assessments/paper.html", shown, SHEET.read_text(encoding="utf-8"))
-    return bytes(document.write_pdf())

@@ -52,7 +52,7 @@ def download(overview: Overview, form: str, zone: tzinfo) -> HttpResponse:
         raise Http404
     style = (pdf.STATIC / "css/overview.css").read_text(encoding="utf-8")
     with timezone.override(zone):
-        document = pdf.laid_out("dashboard/overview/paper.html", {"overview": overview}, style)
+        content = pdf.render_pdf("dashboard/overview/paper.html", {"overview": overview}, style)
     name = f"overview-{overview.end.astimezone(zone):%Y-%m-%d}.pdf"
     headers = {"Content-Disposition": f'attachment; filename="{name}"'}
-    return HttpResponse(document.write_pdf(), content_type="application/pdf", headers=headers)
+    return HttpResponse(content, content_type="application/pdf", headers=headers)

@@ -1,23 +1,21 @@
 """A report as one HTML file that needs no other, and as PDF: the same parts as the page, the same style sheets."""
 
-import base64
 import re
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from django.conf import settings
 from django.template.loader import render_to_string
 from django.utils.safestring import mark_safe
 
+from apps.reports.files.rendering.process import MissingLibrary, Renderer, use_renderer
 from engine.errors import Refused
 from engine.lab import fetching, programs
-from engine.lab.fetching import apt, unpacked
+from engine.lab.fetching import apt
 from engine.runtime import venv
-
-if TYPE_CHECKING:
-    from weasyprint import Document
 
 STATIC = settings.BASE_DIR / "static"
 SHEETS = (
@@ -40,6 +38,10 @@ LAID_OUT = """
 .paper { font-size: 1rem; }
 .stack, .halves, .told, .lanes .lane { display: block; }
 .stack > *, .halves > * { margin: 0 0 10px; }
+.impacts, .impacts > div { display: block; }
+.impacts > div { position: relative; padding: 3px 0 3px 8.3em; min-height: 1.8em; margin: 3px 0; break-inside: avoid; }
+.impacts .pill { position: absolute; left: 0; top: 0; }
+tr:has(.impacts > div + div + div + div) { break-inside: auto; }
 dl.facts { grid-template-columns: 2fr 3fr; }
 .lanes .who { display: block; text-align: left; padding: 6px 0 0; }
 .pill { display: inline-block; }
@@ -54,9 +56,6 @@ table.grid tbody th { min-width: 0; }
 .every td.num { white-space: normal; overflow-wrap: anywhere; }
 .every td { padding-top: 2px !important; padding-bottom: 2px !important; }
 """
-END = "end-of-document"  # the id of an anchor
-FEW_LINES = 160  # pixels from the top edge of a page
-TIGHTER = "@page { margin: 8mm 13mm 10mm; } :root { font-size: 9.6px; }"
 _CUT_SHORT = """
 .paper .card { break-inside: auto; }
 @page { @bottom-right { content: counter(page); } }
@@ -79,54 +78,59 @@ def as_html(context: dict[str, object]) -> str:
 
 def as_pdf(context: dict[str, object]) -> bytes:
     """A4, light; raises Refused where the machine lacks the libraries that lay text out."""
-    return bytes(laid_out("reports/standalone.html", context).write_pdf())
+    return render_pdf("reports/standalone.html", context)
+
+
+def render_pdf(template: str, context: dict[str, object], more_style: str = "") -> bytes:
+    """Raises Refused as `as_pdf` does, and if the renderer fails. Raises Busy if too many PDFs are waiting."""
+    with _open_renderer() as renderer:
+        _lay_out(renderer, template, context, more_style)
+        return renderer.write_pdf()
 
 
 def first_pages(template: str, context: dict[str, object], most: int) -> bytes:
     """A PDF of at most so many pages. If there would be more, the last one says that."""
-    document = laid_out(template, context)
-    if len(document.pages) > most:
-        document = laid_out(template, context, _CUT_SHORT % most)
-    return bytes(document.copy(document.pages[:most]).write_pdf())
+    with _open_renderer() as renderer:
+        if _lay_out(renderer, template, context) > most:
+            _lay_out(renderer, template, context, _CUT_SHORT % most)
+        return renderer.write_pdf(most)
 
 
-def laid_out(template: str, context: dict[str, object], more_style: str = "") -> "Document":
-    """The pages of a template that puts `style` into its head. Raises Refused as `as_pdf` does."""
+def render_first_that_fits(
+    template: str, contexts: Iterable[dict[str, object]], more_style: str, most: int
+) -> bytes:
+    """Returns the PDF of the first context that needs at most so many pages before its appendix, or of the last."""
+    with _open_renderer() as renderer:
+        for context in contexts:
+            if _lay_out(renderer, template, context, more_style) <= most:
+                break
+        return renderer.write_pdf()
+
+
+def _lay_out(renderer: Renderer, template: str, context: dict[str, object], more_style: str = "") -> int:
+    """The template gets a blank `style`, so that it links no style sheets."""
+    html = render_to_string(template, {**context, "paper": True, "style": " "})
+    return renderer.lay_out(html, _style_on_paper(more_style), drawing_style())
+
+
+@contextmanager
+def _open_renderer() -> Iterator[Renderer]:
+    """Installs what the renderer needs, if it may."""
     if why := venv.provide("weasyprint", "WeasyPrint for PDF reports", lambda: find_spec("weasyprint")):
         remedy = PENDING.get(why, "Run `make install`, or print the page.")
         if venv.is_small_image():
             remedy = f"{venv.FULL_IMAGE} Or print the page."
         raise Refused(f"Can't create PDF: WeasyPrint is not installed. {why}", remedy)
     why_no_pango = _fetch_pango()
-    _load_fetched_pango()
     try:
-        from weasyprint import HTML
-        from weasyprint.urls import URLFetcher
-    except OSError as error:
+        with use_renderer(_folder_of_fetched_pango()) as renderer:
+            yield renderer
+    except MissingLibrary as error:
         if why_no_pango in PENDING:
             raise Refused(
                 f"Can't create PDF: Pango is missing. {why_no_pango}", PENDING[why_no_pango]
             ) from None
-        raise Refused(f"{WITHOUT} ({why_no_pango or error.args[0]})", REMEDY) from None
-    sheet = _light(font() + style() + LAID_OUT + more_style)
-    text = render_to_string(template, {**context, "paper": True, "style": mark_safe(sheet)})
-    text = re.sub(r"(<svg\b[^>]*>)", lambda match: f"{match[1]}<style>{drawing_style()}</style>", text)
-    fetcher = URLFetcher(allowed_protocols=("data",))  # nothing of this machine, nor of another
-
-    def render(more: str) -> "Document":
-        whole = text.replace("</body>", f'<div id="{END}"></div><style>{more}</style></body>')
-        return HTML(string=whole, url_fetcher=fetcher).render()
-
-    document = render("")
-    if _just_overflows(document) and len((tighter := render(TIGHTER)).pages) == 1:
-        return tighter
-    return document
-
-
-def _just_overflows(document: "Document") -> bool:
-    """Whether a second page has only a few lines. Longer documents take too long to lay out twice."""
-    end = document.pages[-1].anchors.get(END)
-    return len(document.pages) == 2 and end is not None and end[1] < FEW_LINES
+        raise Refused(f"{WITHOUT} ({why_no_pango or error})", REMEDY) from None
 
 
 def _fetch_pango() -> str:
@@ -140,11 +144,10 @@ def _fetch_pango() -> str:
     return venv.perform(programs.PANGO.package, "Pango for PDF reports", fetch)
 
 
-def _load_fetched_pango() -> None:
+def _folder_of_fetched_pango() -> str:
     """Pango that was fetched without root is not where the dynamic linker looks."""
     library = Path(programs.PANGO.find() or "/")
-    if tree := next((folder for folder in library.parents if folder.name == programs.PANGO.package), None):
-        unpacked.load(tree)
+    return next((str(folder) for folder in library.parents if folder.name == programs.PANGO.package), "")
 
 
 @cache
@@ -153,23 +156,29 @@ def style() -> str:
     return "".join(FACE.sub("", (STATIC / name).read_text(encoding="utf-8")) for name in SHEETS)
 
 
-@cache
-def font() -> str:
-    data = base64.b64encode((STATIC / "vendor/inter/inter-latin.woff2").read_bytes()).decode()
-    return f'@font-face {{ font-family: "Inter"; src: url("data:font/woff2;base64,{data}"); font-weight: 100 900; }}\n'
-
-
 def _light(css: str) -> str:
     """The light colours, in words that any renderer of CSS knows."""
     return MIX.sub(r"\1", LIGHT.sub(r"\1", css))
 
 
 @cache
+def _style_on_paper(more_style: str) -> str:
+    """The style sheets without what the renderer would work out again for each element."""
+    css = _light(style() + LAID_OUT + more_style).replace("*, *::before, *::after", "*")
+    css = re.sub(r"::(?:before|after)[^{}]*{", r"\g<0> box-sizing: border-box;", css)
+    constants = {name: value for name, value in _tokens().items() if len(re.findall(f"{name}:", css)) == 1}
+    return re.sub(r"var\((--[\w-]+)\)", lambda match: constants.get(match[1], match[0]), css)
+
+
+def _tokens() -> dict[str, str]:
+    css = _light((STATIC / "css/tokens.css").read_text(encoding="utf-8"))
+    return dict(re.findall(r"(--[\w-]+):\s*([^;]+);", css))
+
+
+@cache
 def drawing_style() -> str:
     """What a drawing wears where it does not see the page's style sheet: within it, and with plain colours."""
-    colours = dict(
-        re.findall(r"(--[\w-]+):\s*([^;]+);", _light((STATIC / "css/tokens.css").read_text(encoding="utf-8")))
-    )
+    colours = _tokens()
     sheets = [
         re.split(r"@(?:media|page)", (STATIC / name).read_text(encoding="utf-8"))[0] for name in DRAWINGS
     ]

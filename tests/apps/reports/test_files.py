@@ -1,6 +1,7 @@
 """The files of reports: of two real runs, opened by other programs and compared with the database."""
 
 import shutil
+import subprocess
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -10,6 +11,7 @@ from django.core.management import call_command
 
 from apps.reports import charts, contents, figures
 from apps.reports.files import exports, pdf
+from apps.reports.files.rendering import process
 from apps.reports.spread import spread
 from apps.runs import services
 from apps.runs.models import Run
@@ -117,9 +119,8 @@ def test_a_pdf_gets_no_second_page_for_a_few_lines(monkeypatch: pytest.MonkeyPat
     def pages(millimeters: int) -> int:
         """A page has room for 267 mm."""
         body = f'<div style="height: {millimeters}mm"></div><p>The last line</p>'
-        page = f"<html><head><style>{pdf.style()}</style></head><body>{body}</body></html>"
-        monkeypatch.setattr(pdf, "render_to_string", lambda *_: page)
-        return len(pdf.laid_out("", {}).pages)
+        monkeypatch.setattr(pdf, "render_to_string", lambda *_: f"<html><body>{body}</body></html>")
+        return subprocess.check_output(["pdftotext", "-", "-"], input=pdf.as_pdf({})).count(b"\f")
 
     assert pages(266) == 1
 
@@ -153,25 +154,27 @@ def test_junit_never_passes_what_did_not_hold(state: Path, tmp_path: Path, verdi
     assert report_files.of_junit(file)["verdict"] == verdict
 
 
-@pytest.mark.django_db
-def test_where_pango_is_missing_the_remedy_is_said(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def missing(*_: object) -> None:
-        raise OSError("cannot load library 'libpango-1.0-0'")
+@pytest.fixture
+def without_pango(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The next renderer fails as WeasyPrint does on such a host."""
+    failure = "print('Read the installation steps')\nraise OSError('cannot load library libpango-1.0-0')"
+    (tmp_path / "weasyprint.py").write_text(failure)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    process.stop_renderer()
 
-    monkeypatch.setattr(pdf, "font", lambda: "")
-    monkeypatch.setattr("builtins.__import__", _importing(missing))
+
+@pytest.mark.django_db
+@pytest.mark.usefixtures("without_pango")
+def test_where_pango_is_missing_the_remedy_is_said(state: Path) -> None:
     with pytest.raises(Refused, match="Install libpango"):
         exports.as_pdf(factories.run(state="done"))
 
 
 @pytest.mark.django_db
+@pytest.mark.usefixtures("without_pango")
 def test_a_pdf_fetches_what_it_lacks_or_says_why_not(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def missing() -> None:
-        raise OSError("cannot load library 'libpango-1.0-0'")
-
     run = factories.run(state="done")
     monkeypatch.setenv("CHAOSBOARD_FETCH", "off")
-    monkeypatch.setattr("builtins.__import__", _importing(missing))
     monkeypatch.setattr(pdf.apt, "available", lambda: True)
     monkeypatch.setattr(
         pdf.programs, "PANGO", pdf.programs.Program("Pango", ("no-pango",), "libpangoft2-1.0-0")
@@ -181,15 +184,6 @@ def test_a_pdf_fetches_what_it_lacks_or_says_why_not(state: Path, monkeypatch: p
     monkeypatch.setattr(pdf, "find_spec", lambda name: None)
     with pytest.raises(Refused, match=r"WeasyPrint is not installed\. .+ Run `make install`"):
         exports.as_pdf(run)
-
-
-def _importing(missing: Any) -> Any:
-    real = __import__
-
-    def importing(name: str, *rest: Any, **options: Any) -> Any:
-        return missing() if name == "weasyprint" else real(name, *rest, **options)
-
-    return importing
 
 
 # Charts

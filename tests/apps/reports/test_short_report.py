@@ -8,6 +8,7 @@ import pytest
 
 from apps.reports import contents, services
 from apps.reports.files import exports
+from apps.reports.files.rendering import process
 from engine.judge.headline import reasons
 from engine.judge.result import Recovery, Users
 from engine.judge.result_parts.journey_result import Backlog, DelayPoint, EffectResult, JourneyResult
@@ -143,9 +144,10 @@ def test_the_full_pdf_has_all_figures_without_their_keys(client):
 
 
 @pytest.mark.slow
-def test_a_pdf_writes_nothing_into_the_log(caplog):
+def test_a_pdf_writes_nothing_into_the_log(capfd):
     run = stored(FAILED)
-    caplog.clear()
-    with caplog.at_level("INFO"):
-        exports.as_pdf(run)
-    assert caplog.messages == []
+    process.stop_renderer()  # the next one writes to the captured streams
+    capfd.readouterr()
+    exports.as_pdf(run)
+    process.stop_renderer()
+    assert capfd.readouterr() == ("", "")

@@ -52,6 +52,7 @@ NO_PAGES = {
     "runs:export", "runs:export_many", "runs:report_json", "runs:attachment", "runs:stream", "shared:file",
     "overview_file", "shared_overview_file", "docs_picture", "audit:export", "assessments:export", "assessments:shared_file",
     "experiments:document", "experiments:chaos_toolkit", "histories:file", "histories:result", "healthz", "readyz", "favicon",
+    "export_step",
     "metrics", "heartbeat", "runs:dashboard",
 }  # fmt: skip
 

@@ -1,0 +1,1 @@
+"""Turns HTML into a PDF in a short-lived process of its own, which knows nothing of Django."""
