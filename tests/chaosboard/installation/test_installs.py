@@ -12,6 +12,7 @@ from django.test import Client
 
 from apps.dashboard.models import Period
 from apps.dashboard.overview import sharing
+from apps.dashboard.overview.content import Overview
 from apps.experiments.models import Experiment
 from apps.monitors.models import Incident
 from apps.reports import services as reports
@@ -109,7 +110,7 @@ def test_the_monitor_installs_nothing_and_calls_no_node_down(installs: list[str]
 
 def test_a_shared_link_installs_nothing(installs: list[str], admin_user: User, client: Client) -> None:
     report = reports.share(factories.run(state="done", verdict="held"), 1, "ada")
-    for link in (report, sharing.share(admin_user, Period.WEEK, "1")):
+    for link in (report, sharing.share(admin_user, Overview(Period.WEEK), "1")):
         assert (
             "Only a signed-in user can install this package."
             in client.get(f"{link.get_absolute_url()}pdf").text

@@ -17,7 +17,7 @@ from pathlib import Path
 
 NICENESS = 5  # runs and pages go first, but a busy host still finishes a PDF
 MAX_MEMORY = 2**31  # bytes
-COLLECT_AFTER = 2_000_000  # new objects; a layout keeps nearly all, so a search for garbage finds little
+COLLECT_AFTER = 1_000_000  # new objects; a layout keeps nearly all, so a search for garbage finds little
 
 
 def answer_requests(pango: str) -> None:
@@ -39,7 +39,6 @@ def answer_requests(pango: str) -> None:
     gc.freeze()
     for request in map(json.loads, sys.stdin):
         if "html" in request:
-            gc.collect()
             answer(pages=typesetter.lay_out(**request))
         else:
             answer(pdf=base64.b64encode(typesetter.write_pdf(**request)).decode())
@@ -56,7 +55,7 @@ def limit_process() -> None:
 
 if __name__ == "__main__":
     limit_process()
-    gc.set_threshold(COLLECT_AFTER)
+    gc.set_threshold(COLLECT_AFTER, 0, 0)
     logging.basicConfig(level=logging.ERROR)  # WeasyPrint warns of each style rule that only browsers know
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt, BrokenPipeError):  # it ends silently with its parent
