@@ -57,8 +57,7 @@ class Drawing:
 
 def draw(experiment: Experiment, plan: Plan) -> Drawing:
     whole = max(float(plan.duration), 0.001)
-    entries = (list(steps) for _, steps in groupby(plan.steps, key=lambda s: s.part_of or _step_of(s)))
-    lanes = [_lane(number, steps, whole) for number, steps in enumerate(entries)]
+    lanes = [_lane(i, list(steps), whole) for i, (_, steps) in enumerate(groupby(plan.steps, key=_step_of))]
     if experiment.workload:
         lanes.insert(0, Lane("workload", (_bar("load", 0.0, whole, _workload(experiment), whole),)))
     for journey in experiment.journeys:
@@ -100,8 +99,8 @@ def _phases(phases: Iterable[PlannedPhase], whole: float) -> tuple[Bar, ...]:
 
 
 def _step_of(planned: PlannedStep) -> str:
-    """The step that a planned injection belongs to: `f0` for `f0.2`."""
-    return planned.id.partition(".")[0]
+    """The step that a planned injection belongs to: `f0` for `f0.2`. The parts of a loss are one step."""
+    return planned.part_of or planned.id.partition(".")[0]
 
 
 def _lane(step: int, times: list[PlannedStep], whole: float) -> Lane:
@@ -209,6 +208,9 @@ def _words(experiment: Experiment, plan: Plan) -> tuple[tuple[str, str], ...]:
 def _step_in_words(times: list[PlannedStep]) -> list[tuple[float, str]]:
     """The start and the end of a step as (seconds, sentence); repeated injections get one sentence."""
     first, last = times[0], times[-1]
+    if first.loss:
+        parts = (f"{capitalize(part.line)}: {part.reach}.{_cut(part)}" for part in times)
+        return [(first.start, " ".join(parts)), (first.end, "Roll back and verify all these nodes.")]
     again = f", {len(times)} times until {short_time(last.end)}" if len(times) > 1 else ""
     unmeasured = "" if first.measured else " Effect not measured."
     each = " each time" if again else ""

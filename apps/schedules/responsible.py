@@ -8,7 +8,7 @@ from django.db.models import OuterRef, Q, Subquery
 from django.urls import reverse
 
 from apps.accounts.roles import load_roles
-from apps.assessments.lists.models import ListOfTests
+from apps.assessments.lists.models import ListedTest, ListOfTests
 from apps.experiments import outgoing, risk
 from apps.experiments.models import Experiment, ExperimentVersion, FaultService
 from apps.notifications.event_kinds import About, Event
@@ -60,8 +60,9 @@ def stop_schedules_without_user() -> None:
 
 
 def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> None:
-    """Turns off the experiment's schedules if a moved node puts data at risk that their users have not seen."""
-    schedules = Schedule.objects.filter(experiment=after.experiment, enabled=True)
+    """Turns off the schedules that run the experiment if a moved node puts data at risk that their users have not seen."""
+    lists = ListedTest.objects.listed().filter(experiment=after.experiment).values("test_list")
+    schedules = Schedule.objects.filter(Q(experiment=after.experiment) | Q(test_list__in=lists), enabled=True)
     if not schedules.exists():
         return
     target, known = after.experiment.target, {*before.fault_services.values_list("target", flat=True)}

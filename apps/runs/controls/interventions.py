@@ -61,14 +61,17 @@ def extend(run: Run, what: str, seconds: str | float, by: str) -> None:
 
 
 def _why_too_long(run: Run, what: str, more: float) -> str:
-    """What the environment says against `more` seconds for the fault `what`, such as `f0` or, of several periods, `f0.2`."""
+    """What the environment says against `more` seconds for the fault `what`, such as `f0` or, of several periods, `f0.2`.
+
+    An extension of one part of a lost zone or host extends all its parts.
+    """
     number = what.removeprefix("f").partition(".")[0]
     steps = run.version.to_engine().faults
     if not number.isdecimal() or int(number) >= len(steps):
         return ""
-    earlier = run.interventions.filter(kind="extension", data__what=what).values_list(
-        "data__seconds", flat=True
-    )
+    parts = [f"f{i}" for i, step in enumerate(steps) if step.loss and step.goes_with(steps[int(number)])]
+    extensions = run.interventions.filter(kind="extension", data__what__in=parts or [what])
+    earlier = extensions.values_list("data__seconds", flat=True)
     return why_too_long(steps[int(number)].duration + sum(earlier) + more, run.target.environment)
 
 

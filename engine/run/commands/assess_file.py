@@ -130,7 +130,8 @@ class Described:
         planned = [test.place for test in selection.tests_in(plan, plan.steps)]
         places = application.places(planned)
         places += [place for place in planned if place.question == TIPPING_POINT and place not in places]
-        experiments = [selection.experiment_step(saved.experiment) for saved in application.experiments]
+        saved = (each.experiment.with_lost_services(self.services) for each in application.experiments)
+        experiments = list(map(selection.experiment_step, saved))
         return selection.narrow_plan(plan, places, experiments)
 
     def experiment(self, step: Step) -> Experiment:

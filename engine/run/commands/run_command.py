@@ -22,6 +22,7 @@ from engine.errors import BadInput, EngineError, Problem, Refused, Unreachable, 
 from engine.experiment import Experiment, destinations, journeys, plan, sizes
 from engine.formats import trace_links, units
 from engine.formats.text import expectation, shown, verdict_line
+from engine.inspection.placement import add_reported_zones
 from engine.records.ending import StopReason
 from engine.records.events import Event
 from engine.records.verdict import Judgement, Verdict
@@ -54,8 +55,10 @@ def run(arguments: Any) -> int:
     definition = read(arguments.file)
     if arguments.services:
         definition = _add_services(definition, arguments.services)
+    if definition.has_open_loss and definition.targets:
+        placed = tuple(add_reported_zones(drivers.find(service)) for service in definition.targets)
+        definition = replace(definition, targets=placed).with_lost_services(placed)
     target = service_of(definition)
-    definition = definition.with_lost_services(map(drivers.find, definition.targets))
     if arguments.dry_run:
         needs_leader = any(step.fault.needs_leader() for step in definition.faults if not step.service)
         watching = with_found_nodes(definition).watching(definition.watched_targets)

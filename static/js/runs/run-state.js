@@ -162,7 +162,7 @@ export class Ledger {
     for (const fault of this.faults.values()) {
       const key = fault.part_of || fault.id
       const other = entries.get(key)
-      if (!other || (other.to !== null && (fault.to ?? Infinity) > other.to)) entries.set(key, { ...fault, line: fault.planned?.loss ?? fault.line })
+      if (!other || (other.to !== null && (fault.to ?? Infinity) > other.to)) entries.set(key, { ...fault, id: key, line: fault.planned?.loss ?? fault.line })
     }
     return [...entries.values()]
   }

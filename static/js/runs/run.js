@@ -80,8 +80,8 @@ function showHead() {
 /** An interval arrives only when its requests have ended, so the newest one may be from before a fault that makes them hang. */
 const isBehind = () => ledger.bands.length > 0 && ledger.statuses.users.length > 0 && !ledger.hasMetFault
 
-function rollback({ id, line }) {
-  const { from, planned, state } = ledger.faults.get(id)
+function rollback({ id }) {
+  const { line, from, planned, state } = ledger.entries.find((entry) => entry.id === id)
   const until = from + (planned?.end - planned?.start)
   return `${line}: ${state === 'active' && until ? `rolls back automatically at about ${Math.round(until)} s` : shown(state).toLowerCase()}.`
 }

@@ -7,10 +7,12 @@ from django.test import Client
 
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
+from apps.assessments.lists.joining import add_to_list
 from apps.experiments.models import Experiment
 from apps.experiments.services import export_experiment, save_experiment
-from apps.runs import services
+from apps.runs import services, transitions
 from apps.runs.access.fault_places import other_service
+from apps.runs.controls import interventions
 from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.models import Approval, Run
 from apps.schedules.models import Schedule
@@ -123,6 +125,15 @@ def test_guard_rails_apply(lost: Experiment, rail: Json, error: str) -> None:
         services.request_run(Experiment.objects.get())
 
 
+def test_the_extensions_of_all_parts_count_against_the_longest_duration(lost: Experiment) -> None:
+    Environment.objects.update(max_duration=10)
+    run = transitions.claim(services.request_run(lost).pk)
+    assert run
+    interventions.extend(run, "f0", 4, "root")
+    with pytest.raises(Refused, match="at most 10s"):
+        interventions.extend(run, "f1", 4, "root")
+
+
 def test_a_service_of_another_team_is_neither_hit_nor_named(lost: Experiment) -> None:
     shop, ledger = (Team.objects.create(name=name) for name in ("shop", "books"))
     Target.objects.update(team=shop)
@@ -144,17 +155,21 @@ def test_a_store_that_moves_in_needs_consent_and_stops_the_schedule(
     lost: Experiment, admin_client: Client
 ) -> None:
     save_schedule({"experiment": "Zone a", "cron": "0 * * * *"}, by="root")
+    shop = Target.objects.get(name="shop")
+    add_to_list(shop, lost, "root")
+    save_schedule({"application": shop, "cron": "0 * * * *"}, by="root")
     place("ledger", "b", "b", "c")
-    assert Schedule.objects.get().enabled
+    assert Schedule.objects.filter(enabled=True).count() == 2
     place("cache", "a", kind="redis")
-    assert "can lose data" in Schedule.objects.get(enabled=False).stop_reason
+    assert Schedule.objects.filter(enabled=False, stop_reason__contains="can lose data").count() == 2
     assert "the only node of cache" in admin_client.post(f"/experiments/{lost.pk}/start/").text
     assert not Run.objects.exists()
 
 
 def test_the_editor_offers_the_zones_and_draws_one_fault(lost: Experiment, admin_client: Client) -> None:
     page = admin_client.get(f"/experiments/{lost.pk}/edit/")
-    assert page.text.count("Zone a is lost") >= 1
+    assert "Zone a is lost" in page.text
+    assert page.text.count("Roll back and verify") == 1
     assert 'value="c"' in page.text
     fields = fields_of(page.text)
     assert "step-0-lose-nodes" not in fields

@@ -32,12 +32,19 @@ MESH_NODE = str(ROOT / "tests" / "support" / "programs" / "mesh_node.py")
 WINDOW = 2.0  # seconds in which each node calls each other one several times
 
 
-def lose(command: Sequence[str], folder: Path, services: list[Json], loss: Json, look: Callable[[], T]) -> T:
+def lose(
+    command: Sequence[str],
+    folder: Path,
+    services: list[Json],
+    loss: Json,
+    look: Callable[[], T],
+    lasts: str = "6s",
+) -> T:
     """Returns what `look` finds once all nodes have their fault, in a run that must pass."""
     state, file, out = folder / "state", folder / "run.yaml", folder / "result.json"
     patient = {"probe": "tcp", "every": "200ms", "timeout": "3s"}
     recovery = {"stable": "500ms", "timeout": "90s"}
-    fault = {"for": "6s", "lose": loss}
+    fault = {"for": lasts, "lose": loss}
     file.write_text(json.dumps(losing(services, fault, steady_state=[patient], recovery=recovery)))
 
     def is_active() -> bool:
@@ -237,7 +244,7 @@ def test_pods_are_lost_with_the_zone_of_their_kubernetes_node(
 
     sides = list(real.NODES) if loss.get("by") else ["node-2"]
     try:
-        seen = lose(ENGINE, tmp_path, services, loss, lambda: [reached_from(node) for node in sides])
+        seen = lose(ENGINE, tmp_path, services, loss, lambda: [reached_from(node) for node in sides], "20s")
     finally:
         end_warden(tmp_path / "state")
     assert seen == [{("api", node), ("db", node)} for node in sides]

@@ -1,9 +1,12 @@
 """How a lost zone or host is read, resolved and planned."""
 
+import json
 import random
+from pathlib import Path
 
 import pytest
 
+from engine.__main__ import main
 from engine.errors import BadInput
 from engine.experiment import Experiment, losses, plan
 from engine.experiment.names import Renaming
@@ -134,3 +137,11 @@ def test_its_services_follow_a_rename(before: object, after: object) -> None:
     renaming = Renaming(lambda name: {"db": "pg"}.get(name, name), lambda _, node: node)
     renamed = renaming.apply({"faults": [{"lose": {"zone": "db", "services": before}}]})
     assert renamed["faults"] == [{"lose": {"zone": "db", "services": after}}]
+
+
+def test_a_dry_run_names_each_part(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (file := tmp_path / "run.yaml").write_text(json.dumps(experiment({"lose": {"zone": "a"}}).to_document()))
+    assert main(["run", str(file), "--dry-run", "--state", str(tmp_path)]) == 0
+    printed = capsys.readouterr().out
+    assert "Nodes without a zone get no fault: web1." in printed
+    assert "lose zone a: kill db1 and db2 (SIGKILL) in db, rolled back at 20.0 s" in printed
