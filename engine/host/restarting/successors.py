@@ -9,7 +9,7 @@ import hashlib
 import os
 import re
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import NotRequired, TypedDict
 
@@ -65,7 +65,7 @@ def capture(family: list[Identity]) -> Place:
             else set()
         )
         return {
-            "ancestors": [identity(ancestor) for ancestor in ancestors(pid) if _started_by(ancestor, pid)],
+            "ancestors": [identity(ancestor) for ancestor in _possible_supervisors(pid)],
             "line": _digest(psutil.Process(pid).cmdline()),
             "group": os.getpgid(pid),
             "endpoints": endpoints,
@@ -77,6 +77,15 @@ def capture(family: list[Identity]) -> Place:
         raise Unreachable(
             f"There is no process with pid {pid}.", "The process may have exited. Look up its current pid."
         ) from None
+
+
+def _possible_supervisors(pid: int) -> Iterator[int]:
+    """Yields the ancestors up to a part of chaosboard. What runs above that restarts the part, and not the node."""
+    for ancestor in ancestors(pid):
+        if _started_by(ancestor, pid):
+            yield ancestor
+        if state.PART in _environment(ancestor):
+            return
 
 
 def _started_by(ancestor: int, pid: int) -> bool:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 from engine import undo
@@ -20,6 +21,7 @@ from engine.host.network import ports
 from engine.host.restarting import successors
 from engine.parameters import build
 from engine.run.watchers.node_watch import NodeWatch, Turn
+from engine.state import PART
 from engine.target import Node, Target
 from engine.undo import warden
 from tests.support.faults.heartbeat import heartbeat
@@ -244,3 +246,17 @@ def test_a_crash_loop_that_never_listens_is_counted(supervised: Supervised, tmp_
     assert (first["signal"], second["status"]) == ("SIGUSR1", 3)
     assert first["at"] <= first["back_at"] < second["at"]
     assert watch.rows()[-1]["back_at"] is None
+
+
+def test_what_restarts_a_killed_part_of_chaosboard_is_not_the_supervisor_of_its_node() -> None:
+    """The rollback would wait for it in vain."""
+    part = f"{PART}=warden sh -c 'env -u {PART} sleep 60 & echo $! $$; wait'"
+    with subprocess.Popen(
+        ["sh", "-c", f"{part}; read line"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as above:
+        assert above.stdout
+        node, parent = map(psutil.Process, map(int, above.stdout.readline().split()))
+        place = successors.capture([processes.identity(node.pid)])
+        node.kill()
+        until(lambda: not parent.is_running())
+        assert successors.supervisor_of(place) == 0
