@@ -50,7 +50,7 @@ def hit_by(run: Run) -> set[str]:
 
 
 @pytest.fixture
-def lost(db: None, sent: list[int], monkeypatch: pytest.MonkeyPatch) -> Experiment:
+def lost(db: None, monkeypatch: pytest.MonkeyPatch) -> Experiment:
     """The blog is in the same zone, but no part of the application. No process runs: nothing is injected."""
     monkeypatch.setattr("apps.targets.services.examine", lambda *args, **kwargs: nullcontext())
     place("ledger", "a", "b", "c")
@@ -129,9 +129,9 @@ def test_the_extensions_of_all_parts_count_against_the_longest_duration(lost: Ex
     Environment.objects.update(max_duration=10)
     run = transitions.claim(services.request_run(lost).pk)
     assert run
-    interventions.extend(run, "f0", 4, "root")
+    interventions.extend(run, "f0", "4s", "root")
     with pytest.raises(Refused, match="at most 10s"):
-        interventions.extend(run, "f1", 4, "root")
+        interventions.extend(run, "f1", "4s", "root")
 
 
 def test_a_service_of_another_team_is_neither_hit_nor_named(lost: Experiment) -> None:
