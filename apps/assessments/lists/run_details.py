@@ -16,7 +16,8 @@ BATCH = 200  # results
 
 def needed_runs() -> Iterable[int]:
     """Data retention keeps a run until its details are copied."""
-    return ListedResult.objects.filter(MISSING).values_list("run", flat=True)
+    runs: Iterable[int] = ListedResult.objects.filter(MISSING).values_list("run", flat=True)
+    return runs
 
 
 def catch_up() -> None:

@@ -28,8 +28,8 @@ def share(user: Any, overview: Overview, days: object) -> OverviewShare:
         user=user,
         made_by=user.get_username(),
         period=overview.period,
-        first_day=overview.days and overview.days.first,
-        last_day=overview.days and overview.days.last,
+        first_day=overview.days.first if overview.days else None,
+        last_day=overview.days.last if overview.days else None,
         ends_at=expiry(days),
     )
 

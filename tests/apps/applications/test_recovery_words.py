@@ -12,6 +12,7 @@ from apps.assessments.lists.period import (
     Figures,
     FiguresOfTest,
     NotCovered,
+    RealIncident,
     RunOfTest,
     StateOfObjective,
     Totals,
@@ -66,6 +67,25 @@ def test_a_test_that_passed_on_limits_of_its_own_has_not_met_the_objectives():
     assert summary.headline(weekly(PASSED)) == "shop met its objectives in its test"
     undecided = StateOfObjective("rto", 30, "open", 45.0, open_in=(1,))
     assert summary.headline(weekly(PASSED, rto=undecided)) == "shop passed its test"
+
+
+def test_an_open_objective_names_its_tests():
+    undecided = StateOfObjective("rpo", 10, "open", 0, open_in=(1,))
+    sentence = "The RPO stays open until it is met in “<b>db</b> crashes”."
+    assert sentence in summary.not_covered(weekly(PASSED, rpo=undecided), QUARTER)
+    assert sentence not in summary.not_covered(weekly(PASSED), QUARTER)
+
+
+def test_a_real_incident_beyond_the_rto_stands_beside_a_met_objective():
+    incident = RealIncident(1, "db", PASSED.at, None, 240.0, "errors", rto=30, exceeds_rto=True)
+    recovery, *_ = summary.tiles(weekly(PASSED, incidents=(incident,)))
+    assert (recovery.value, recovery.note.split(" · ")[-1]) == ("Met", "1 real incident lasted longer")
+
+
+def test_runs_have_a_column_for_the_version_only_if_one_has_a_version():
+    assert "Version" not in next(tables.runs(weekly(PASSED), QUARTER))
+    rows = tables.runs(weekly(PASSED, replace(PASSED, version="2.4")), QUARTER)
+    assert [row["Version"].text for row in rows] == ["–", "2.4"]
 
 
 def test_failures_stay_visible_after_the_fix():

@@ -186,7 +186,8 @@ def test_spread_nodes_are_not_blamed_for_a_fault_that_ended_before_the_rto():
 
 
 @pytest.mark.parametrize(
-    ("zone", "title"), [("zone-a", "Zone-a is lost"), ("zone1", "Zone1 is lost"), ("zones", "Zone zones is lost")]
+    ("zone", "title"),
+    [("zone-a", "Zone-a is lost"), ("zone1", "Zone1 is lost"), ("zones", "Zone zones is lost")],
 )
 def test_a_title_does_not_repeat_the_word_zone(zone, title):
     assert title in [step.title for step in planned(services({"shop": [zone, "b"]})).steps]

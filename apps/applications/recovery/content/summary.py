@@ -15,6 +15,7 @@ from apps.assessments.lists import states
 from apps.assessments.lists.period import Figures, StateOfObjective
 from apps.assessments.lists.period.findings import ACCEPTED, FIXED, OPEN
 from apps.assessments.lists.period.parts import EXCEEDED, MET, NOT_SET
+from apps.assessments.lists.period.parts import OPEN as OPEN_OBJECTIVE
 from apps.dashboard.overview.key_figures import Tile
 from apps.hours.periods import Period
 from engine.formats.text import count, seconds, uncapitalize
@@ -55,7 +56,10 @@ def _recovery_tile(figures: Figures) -> Tile:
         measured = f"at most {seconds(rto.worst)} in the latest runs"
     else:
         measured = "no outage in the latest runs"
-    return _objective_tile("rto", name, rto, measured, sum(run.meets_rto is False for run in figures.runs))
+    tile = _objective_tile("rto", name, rto, measured, sum(run.meets_rto is False for run in figures.runs))
+    if incidents := sum(incident.exceeds_rto for incident in figures.incidents):
+        return tile._replace(note=f"{tile.note} · {count(incidents, 'real incident')} lasted longer")
+    return tile
 
 
 def _loss_tile(figures: Figures) -> Tile:
@@ -89,7 +93,7 @@ def _objective_tile(key: str, name: str, objective: StateOfObjective, measured: 
 
 def _runs_tile(figures: Figures) -> Tile:
     totals, skipped = figures.totals, len(figures.not_covered.skipped)
-    counts = {"failed": totals.failed, "scheduled": totals.scheduled, "skipped": skipped}
+    counts = {"failed": totals.failed, "by schedule": totals.scheduled, "more skipped": skipped}
     return Tile("runs", "Runs", f"{totals.runs:,}", "", _counts_in_words(counts))
 
 
@@ -134,6 +138,10 @@ def not_covered(figures: Figures, period: Period) -> Iterator[str]:
     if unchecked := [test for test in figures.tests if test.latest and test.latest.lost is None]:
         named = list_in_words(f"“{test.title}”" for test in unchecked)
         yield f"Data loss was not checked in {'any test' if figures.max_lost_writes.worst is None else named}."
+    for objective in (figures.rto, figures.rpo):
+        if objective.state == OPEN_OBJECTIVE and objective.open_in:
+            named = list_in_words(f"“{test.title}”" for test in figures.tests if test.id in objective.open_in)
+            yield f"The {OBJECTIVES[objective.key]} stays open until it is met in {named}."
     yield from _skipped_runs(figures, period)
     if figures.runs:
         yield f"All tests ran in the environment {gaps.environment}, {_load_in_words(gaps.load)}."

@@ -188,7 +188,9 @@ def _people_cells(run: RunOfTest) -> Row:
 
 
 def runs(figures: Figures, period: Period) -> Iterator[Row]:
+    has_versions = any(run.version for run in figures.runs)
     for run in figures.runs[-MAX_RUNS:]:
+        version = Cell(Truncator(run.version).chars(MAX_VERSION) or NOTHING)
         yield {
             "Run": Cell(str(run.run or NOTHING), url=_run_url(run)),
             "Time": Cell(words.time_in_words(run.at, period)),
@@ -196,7 +198,7 @@ def runs(figures: Figures, period: Period) -> Iterator[Row]:
             "Result": Cell(shown(run.verdict), pill=pill(run.verdict)),
             "Recovery time": _recovery_cell(run),
             "Lost data": _loss_cell(run),
-            "Version": Cell(Truncator(run.version).chars(MAX_VERSION) or NOTHING),
+            **({"Version": version} if has_versions else {}),
             **_people_cells(run),
             "Rollback": Cell(ROLLBACKS[run.is_rolled_back], is_bad=run.is_rolled_back is False),
         }

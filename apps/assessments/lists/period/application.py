@@ -111,8 +111,8 @@ def _skipped_runs(
 ) -> Iterator[parts.SkippedRun]:
     """Leaves out the schedules of experiments that were no tests of the application in the period."""
     tests = ListedTest._base_manager.filter(pk__in=titles).exclude(experiment=None)
-    subjects = {experiment: titles[key] for key, experiment in tests.values_list("pk", "experiment")}
-    subjects[None] = ""
+    subjects: dict[int | None, str] = {None: ""}
+    subjects |= {experiment: titles[key] for key, experiment in tests.values_list("pk", "experiment")}
     found = (skipped for find in SKIPPED for skipped in find(entry, start, end))
     for at, experiment, reason in sorted(found, key=lambda skipped: skipped[0]):
         if experiment in subjects:

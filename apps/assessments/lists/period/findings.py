@@ -6,6 +6,7 @@ from dataclasses import replace
 from datetime import datetime
 
 from django.db.models import OuterRef, Q, QuerySet, Subquery
+from django.db.models.lookups import In
 
 from apps.assessments import veiled
 from apps.assessments.lists.period.parts import FindingInPeriod
@@ -37,8 +38,9 @@ def findings_between(services: Collection[int], start: datetime, end: datetime) 
 def defects_open_at(moment: datetime) -> QuerySet[Finding]:
     events = FindingEvent._base_manager.filter(finding=OuterRef("pk"), kind__in=STATE_AFTER, at__lt=moment)
     opening = [kind for kind, state in STATE_AFTER.items() if state == OPEN]
-    rows: QuerySet[Finding] = Finding.objects.alias(last=Subquery(events.values("kind")[:1]))
-    return rows.filter(last__in=opening, is_risk=False)
+    is_open = In(Subquery(events.values("kind")[:1]), opening)
+    rows: QuerySet[Finding] = Finding.objects.filter(is_open, is_risk=False)
+    return rows
 
 
 def _belongs(history: Sequence[FindingEvent], start: datetime) -> bool:
