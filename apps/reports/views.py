@@ -30,6 +30,7 @@ ALL = Run.objects.select_related("version__experiment", "target__environment")
 SHARED_KEPT = 60  # seconds for which the report behind a shared link is cached
 SHARED_WAIT = 3.0  # seconds to wait for another shared report before answering 503
 _render_lock = threading.Lock()
+_waiting_places = threading.Semaphore(6)  # so that visitors and PDFs never hold all threads of the dashboard
 # This Content-Security-Policy lets an export use its inline styles, but load and run nothing.
 ONLY_ITSELF = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; sandbox"
 
@@ -143,11 +144,11 @@ def _cached_for_share(
 def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponse]) -> HttpResponse:
     """Returns the response of `make`, which is cached under `key` for a minute.
 
-    Anyone with a link can call this, so a process renders one response at a time. A long wait ends in a 503.
+    Anyone with a link can call this, so a process renders one response at a time. A long wait or line ends in a 503.
     """
     if cached := cache.get(key):
         return cached
-    if not _render_lock.acquire(timeout=SHARED_WAIT):
+    if not _wait_for_render_lock():
         message = "This report is being prepared. Load the page again in a few seconds."
         busy = render(request, "error.html", {"status": 503, "message": message}, status=503)
         busy["Retry-After"] = "5"
@@ -158,6 +159,15 @@ def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponse]) 
     finally:
         _render_lock.release()
     return response
+
+
+def _wait_for_render_lock() -> bool:
+    if not _waiting_places.acquire(blocking=False):
+        return False
+    try:
+        return _render_lock.acquire(timeout=SHARED_WAIT)
+    finally:
+        _waiting_places.release()
 
 
 @login_not_required

@@ -1,4 +1,4 @@
-"""Keeps the keys of heartbeats out of the logs that name the paths of requests."""
+"""Keeps the keys of heartbeats and shared links out of the logs that name the paths of requests."""
 
 import logging
 import re
@@ -6,7 +6,8 @@ import traceback
 
 LOGGERS = ("django.request", "django.server", "uvicorn.access", "uvicorn.error")
 # The first part also hides a mistyped key. The second finds a key in a mistyped path, or in the text of an error.
-KEY = re.compile(r"(?<=/heartbeat/)[\w%-]+|[0-9a-f]{32,}")
+# The third is the token of a shared link.
+KEY = re.compile(r"(?<=/heartbeat/)[\w%-]+|[0-9a-f]{32,}|(?<=/)\d+(?::|%3A)[\w-]{43}")
 
 
 def install() -> None:

@@ -8,6 +8,7 @@ from apps.assessments import page, services
 from apps.assessments.models import Assessment
 from apps.assessments.page_parts import pages, pages_charts, pages_matrix
 from apps.reports.files import pdf
+from apps.reports.files.rendering.process import take_turn
 from engine.assessment import wording
 from engine.assessment.result import Report
 
@@ -43,6 +44,7 @@ def describe_results(assessment: Assessment, report: Report, cards: Sequence[pag
     }
 
 
+@take_turn()
 def as_pdf(assessment: Assessment) -> bytes:
     """Raises Refused where the machine can't make a PDF."""
     return fit_into_pdf(context(assessment, MOST_CHARTS))

@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass
 
 from apps.reports import contents, figures, journeys
 from apps.reports.files import _pdf_summary, junit, pdf
+from apps.reports.files.rendering.process import take_turn
 from apps.runs.models import Run
 from apps.spreadsheet import Sheet
 from engine.judge.result import Fault
@@ -79,6 +80,7 @@ def as_html(run: Run) -> str:
     return pdf.as_html(contents.context(run))
 
 
+@take_turn()
 def as_pdf(run: Run) -> bytes:
     """The summary, on at most three pages."""
     return pdf.first_pages(
@@ -86,6 +88,7 @@ def as_pdf(run: Run) -> bytes:
     )
 
 
+@take_turn()
 def as_full_pdf(run: Run) -> bytes:
     return pdf.as_pdf(contents.context(run))
 

@@ -15,7 +15,7 @@ function showNotice(address) {
   notices.get(address)?.remove()
   const notice = add(list, 'div', { className: 'card', role: 'status' })
   add(notice, 'b', { textContent: 'Creating PDF' })
-  add(notice, 'p', { className: 'muted', textContent: 'Collecting the data' })
+  add(notice, 'p', { className: 'muted', textContent: 'Starting' })
   add(notice, 'progress', { ariaLabel: 'Creating PDF' })
   notices.set(address, notice)
   return notice

@@ -10,9 +10,10 @@ from xml.etree import ElementTree
 
 import psutil
 import pytest
+from django.http import HttpResponse
 from django.test import Client
 
-from apps.reports import services
+from apps.reports import contents, services, views
 from apps.reports.files import pdf
 from apps.reports.files.rendering import process, progress, styles
 from tests.apps.reports.test_contents import _state
@@ -108,16 +109,28 @@ def test_each_waiting_request_gets_its_own_pdf_and_one_more_is_refused_at_once()
 
 
 @pytest.mark.slow
-def test_a_client_is_told_to_come_back_and_a_link_does_not_remember_that(admin_client, monkeypatch):
+def test_a_client_is_told_to_come_back_and_a_link_does_not_remember_that(admin_client, monkeypatch, caplog):
     run = stored(FAILED)
     page, link = f"/runs/{run.pk}/report/pdf", f"{services.share(run, 1, 'ada').get_absolute_url()}pdf"
     monkeypatch.setattr(process, "MAX_WAIT", 0.01)
-    with process._turn:
+    with process._turn, monkeypatch.context() as patch:
+        patch.delattr(contents, "context")  # a request collects no data before its turn
         answers = [admin_client.get(page), admin_client.get(f"/api/v1{page}"), Client().get(link)]
     for answer in answers:
         assert (answer.status_code, answer["Retry-After"]) == (503, "5")
         assert "too many are waiting" in answer.text
+    assert "Service Unavailable: /shared/[hidden]/pdf" in caplog.messages
     assert Client().get(link).content.startswith(b"%PDF")
+
+
+def test_only_a_few_visitors_wait_for_a_shared_report(rf, monkeypatch):
+    monkeypatch.setattr(views, "SHARED_WAIT", 30)
+    monkeypatch.setattr(views, "render", lambda *_, status: HttpResponse(status=status))
+    with ThreadPoolExecutor(7) as threads:
+        with views._render_lock:
+            asked = [threads.submit(views.throttled, rf.get("/"), "crowd", HttpResponse) for _ in range(7)]
+            wait(asked, timeout=10, return_when=FIRST_COMPLETED)
+        assert sorted(one.result().status_code for one in asked) == [200] * 6 + [503]
 
 
 @pytest.mark.slow

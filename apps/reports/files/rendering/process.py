@@ -9,6 +9,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -24,6 +25,7 @@ MAX_REQUESTS = 8  # that wait or render, so that half of the dashboard's threads
 
 _places = threading.Semaphore(MAX_REQUESTS)
 _turn = threading.Lock()
+_has_turn = ContextVar("has turn", default=False)
 _latest: "Renderer | None" = None
 
 
@@ -96,7 +98,7 @@ class Renderer:
 @contextmanager
 def use_renderer(pango: str = "") -> Iterator[Renderer]:
     """Waits for earlier PDFs. `pango` is the folder of a fetched Pango. Raises Busy or Refused."""
-    with _take_turn():
+    with take_turn():
         renderer = _find_or_start_renderer(pango)
         limit = _call_later(TIME_LIMIT, renderer.interrupt_pdf)
         try:
@@ -125,7 +127,14 @@ def _find_or_start_renderer(pango: str) -> Renderer:
 
 
 @contextmanager
-def _take_turn() -> Iterator[None]:
+def take_turn() -> Iterator[None]:
+    """Waits for earlier PDFs, unless the caller has the turn already. Raises Busy.
+
+    Take it before collecting much data, so that waiting requests cost no processor time and no memory.
+    """
+    if _has_turn.get():
+        yield
+        return
     if not _places.acquire(blocking=False):
         raise Busy
     try:
@@ -133,9 +142,11 @@ def _take_turn() -> Iterator[None]:
         if not _turn.acquire(timeout=MAX_WAIT):
             raise Busy
         try:
+            _has_turn.set(True)
             progress.report_step("Preparing the pages")
             yield
         finally:
+            _has_turn.set(False)
             _turn.release()
     finally:
         _places.release()
