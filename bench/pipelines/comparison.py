@@ -1,4 +1,4 @@
-"""Compares a run's lost orders and its longest delay with what the plain client saw."""
+"""Compares a run's lost orders and its longest delay or its recovery time with what the plain client saw."""
 
 from datetime import datetime
 from typing import NamedTuple
@@ -14,6 +14,7 @@ class Comparison(NamedTuple):
     missing: int  # the run's test IDs that the API accepted, and that the table lacks
     delay: float | None  # as the run reports it
     plain_delay: float
+    figure: str = "longest delay"  # what the two delays are
 
     @property
     def agrees(self) -> bool:
@@ -24,11 +25,11 @@ class Comparison(NamedTuple):
         delay = "not measured" if self.delay is None else f"{self.delay:.1f} s"
         return (
             f"lost {self.lost} (plain client {self.missing}), "
-            f"longest delay {delay} (plain client {self.plain_delay:.1f} s)"
+            f"{self.figure} {delay} (plain client {self.plain_delay:.1f} s)"
         )
 
 
-def compare(result: Json, client: PlainClient) -> Comparison:
+def compare(result: Json, client: PlainClient, *, by_recovery: bool) -> Comparison:
     """Takes only the start and the end from the run's result to select the orders."""
     start = datetime.fromisoformat(result["started_at"]).timestamp()
     end = start + result["duration"]
@@ -37,9 +38,26 @@ def compare(result: Json, client: PlainClient) -> Comparison:
     own = {ref for ref in accepted if ref.startswith(PREFIX)}
     effect = next((effect for journey in result["journeys"] for effect in journey["effects"]), {})
     lost = effect.get("lost")
-    return Comparison(
+    comparison = Comparison(
         lost=lost and lost - effect["stalled"],  # those that may still be queued are not reported as lost
         missing=len(accepted - own - set(stored)),
         delay=effect.get("delay"),
         plain_delay=max((stored[ref] - sent[ref] for ref in own & set(stored)), default=0.0),
     )
+    if not by_recovery:
+        return comparison
+    during = {ref: at for ref, at in sent.items() if start <= at <= end}
+    return comparison._replace(
+        delay=result["users"]["recovery"]["time_to_recover_from_injected"],
+        plain_delay=_recovery_time(during, client.accepted(), stored),
+        figure="recovery time",
+    )
+
+
+def _recovery_time(sent: dict[str, float], accepted: dict[str, float], stored: dict[str, float]) -> float:
+    """Returns the time from the first refused or the slowest order until orders are accepted and that one is stored."""
+    slowest = max(sent.keys() & accepted.keys() & stored.keys(), key=lambda ref: stored[ref] - sent[ref])
+    refused = [at for ref, at in sent.items() if ref not in accepted]
+    last_refused = max(refused, default=0.0)
+    next_accepted = min(accepted[ref] for ref in sent.keys() & accepted.keys() if sent[ref] > last_refused)
+    return max(stored[slowest], next_accepted) - min([sent[slowest], *refused])

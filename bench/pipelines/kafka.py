@@ -114,7 +114,7 @@ class Kafka(Pipeline):
             "name": "Zone a is lost",
             "faults": [{"for": "70s", "until": "recovered", "lose": {"zone": "a"}}],
         }
-        return Crash([loss], "controllers of kafka.*node of consumer", self._spread_zones)
+        return Crash([loss], "controllers of kafka.*node of consumer", self._spread_zones, by_recovery=True)
 
     def _spread_zones(self) -> None:
         """All zones are on one host, so moving a broker is only a new label."""

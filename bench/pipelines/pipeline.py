@@ -27,6 +27,9 @@ class Crash(NamedTuple):
     experiments: Sequence[Json]
     advice: str
     apply_fix: Callable[[], None]
+    by_recovery: bool = (
+        False  # while most orders are refused, the longest delay of each client is a matter of luck
+    )
 
 
 class Pipeline(ABC):

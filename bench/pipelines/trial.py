@@ -42,7 +42,7 @@ class Trial:
         earlier = self._open_ids()
         for experiment in crash.experiments:
             self._dashboard.run_until_failed(experiment)
-            yield from self._compare_new_runs()
+            yield from self._compare_new_runs(crash)
         findings = [each for each in self._dashboard.open_findings() if each["id"] not in earlier]
         yield bool(findings), f"open findings: {len(findings)}"
         for finding in findings:
@@ -54,29 +54,29 @@ class Trial:
             )
         for finding in findings:
             for number in range(1, tries + 1):
-                yield from self._verify(finding, f"try {number} without a fix", expected="open")
+                yield from self._verify(crash, finding, f"try {number} without a fix", expected="open")
         crash.apply_fix()
         self._client.wait_for_flow()
         for finding in findings:
-            yield from self._verify(finding, "with the fix", expected="closed")
+            yield from self._verify(crash, finding, "with the fix", expected="closed")
         left = [each["title"] for each in self._dashboard.open_findings() if each["id"] not in earlier]
         yield not left, f"open at the end: {', '.join(left) or 'no finding'}"
 
     def _open_ids(self) -> list[int]:
         return [finding["id"] for finding in self._dashboard.open_findings()]
 
-    def _verify(self, finding: Json, title: str, expected: str) -> Iterator[Line]:
+    def _verify(self, crash: Crash, finding: Json, title: str, expected: str) -> Iterator[Line]:
         if finding["id"] not in self._open_ids():
             yield expected == "closed", f"finding {finding['id']}, {title}: an earlier run has closed it"
             return
         after = self._dashboard.verify_fix(finding)
-        yield from self._compare_new_runs()
+        yield from self._compare_new_runs(crash)
         outcome = (
             f"{after['state']}. {after['verification']['text']}" if after["verification"] else "withdrawn"
         )
         yield after["state"] == expected, f"finding {finding['id']}, {title}: {outcome}"
 
-    def _compare_new_runs(self) -> Iterator[Line]:
+    def _compare_new_runs(self, crash: Crash) -> Iterator[Line]:
         self._client.wait_for_flow()
         for run in self._dashboard.runs()[self._compared :]:
             self._compared += 1
@@ -84,7 +84,7 @@ class Trial:
             if not result["faults"]:
                 yield False, f"run {run['id']}: {run['headline']}"
                 continue
-            comparison = compare(result, self._client)
+            comparison = compare(result, self._client, by_recovery=crash.by_recovery)
             report = f"{run['verdict']}: {run['headline']}"
             yield comparison.agrees, f"run {run['id']}, load {os.getloadavg()[0]:.1f}: {comparison}; {report}"
 
