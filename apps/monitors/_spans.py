@@ -1,9 +1,10 @@
 """The times of buckets, and the uptime and downtime in them."""
 
+import time
 from datetime import datetime, timedelta
 
 from django.db.models import Expression, F, FloatField, Q
-from django.db.models.expressions import Combinable
+from django.db.models.expressions import Combinable, RawSQL
 from django.db.models.functions import Coalesce, Greatest, NullIf
 
 from apps.monitors.models import Bucket
@@ -27,8 +28,10 @@ TIMES = {
 
 def between(span: int, after: datetime, until: datetime) -> Q:
     """The buckets that begin after one moment, up to another. Each start is named, so that the index finds a service."""
-    first, step = floor(after, span), timedelta(seconds=span)
-    return Q(span=span, start__in=[first + step * n for n in range(1, (until - first) // step + 1)])
+    seconds = range(int(floor(after, span).timestamp()) + span, int(until.timestamp()) + 1, span)
+    # Connections are in UTC. Django would take longer to prepare a year of times than the database takes to find them.
+    starts = [time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second)) for second in seconds]
+    return Q(span=span, start__in=RawSQL(", ".join(["%s"] * len(starts)), starts) if starts else [])  # noqa: S611 - only placeholders
 
 
 def floor(moment: datetime, span: int) -> datetime:

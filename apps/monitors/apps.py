@@ -6,7 +6,7 @@ class MonitorsConfig(AppConfig):
     label = "monitors"
 
     def ready(self) -> None:
-        from apps.monitors import incidents
+        from apps.monitors import incidents, rollup
         from apps.targets import services
 
-        services.BEFORE_DELETION.append(incidents.end_with_service)
+        services.BEFORE_DELETION.extend([incidents.end_with_service, rollup.delete_with_service])

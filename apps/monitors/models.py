@@ -4,10 +4,11 @@ import math
 from typing import Any
 
 from django.db import models
+from django.db.models.lookups import In
 from django.urls import reverse
 from django.utils import timezone
 
-from apps.accounts.visibility import VisibleManager
+from apps.accounts.visibility import Place, VisibleManager, rows
 from apps.targets.models import Node, Target
 
 EVIDENCE = ("checks", "logs")  # the large columns of an incident
@@ -72,6 +73,12 @@ class Watch(models.Model):
         return f"{self.target}: {self.status or 'no data'}"
 
 
+def _buckets_in(places: frozenset[Place]) -> models.Q:
+    """Keeps the team's condition off the index. Else SQLite would look up each of its services at each time."""
+    services = Target._base_manager.filter(rows(Target, places)).order_by().values("pk")
+    return models.Q(In(models.F("target") + 0, models.Subquery(services)))
+
+
 class Bucket(models.Model):
     """The checks of a minute or an hour, counted by result. Checks during an experiment count as `hurt` only."""
 
@@ -79,7 +86,10 @@ class Bucket(models.Model):
         MINUTE = 60
         HOUR = 3600
 
-    target = models.ForeignKey(Target, models.CASCADE, related_name="buckets", db_index=False)
+    # A cascade or a constraint would read the buckets of all services. See `rollup.delete_with_service`.
+    target = models.ForeignKey(
+        Target, models.DO_NOTHING, related_name="buckets", db_index=False, db_constraint=False
+    )
     span = models.PositiveIntegerField(choices=Span)
     start = models.DateTimeField()
     up = models.PositiveIntegerField(default=0)
@@ -98,6 +108,7 @@ class Bucket(models.Model):
     )
 
     objects = VisibleManager()
+    rows_in = staticmethod(_buckets_in)
 
     class Meta:
         ordering = ["start"]
@@ -116,6 +127,18 @@ class Bucket(models.Model):
     @staticmethod
     def seconds_of(bin: int) -> float:
         return float(2 ** (bin / 8) / 1e6)
+
+
+class PastDays(models.Model):
+    """The sums of a service's hours for its status pages, by day: seconds up, seconds down, and checks during experiments."""
+
+    target = models.OneToOneField(Target, models.CASCADE, primary_key=True, related_name="+")
+    sums = models.JSONField()
+
+    objects = VisibleManager()
+
+    def __str__(self) -> str:
+        return f"past days of {self.target_id}"
 
 
 class Incident(models.Model):
@@ -232,12 +255,15 @@ class Certificate(models.Model):
 class NodeBucket(models.Model):
     """The CPU, memory, lag and restarts of a service's nodes in a minute or an hour. See `_nodes.slots`."""
 
-    target = models.ForeignKey(Target, models.CASCADE, related_name="+", db_index=False, db_constraint=False)
+    target = models.ForeignKey(
+        Target, models.DO_NOTHING, related_name="+", db_index=False, db_constraint=False
+    )
     span = models.PositiveIntegerField(choices=Bucket.Span)
     start = models.DateTimeField()
     nodes = models.JSONField()
 
     objects = VisibleManager()
+    rows_in = staticmethod(_buckets_in)
 
     class Meta:  # the index is as that of `Bucket`
         constraints = [

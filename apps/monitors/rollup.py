@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from itertools import product
 from operator import attrgetter
 
 from django.db import transaction
@@ -126,6 +127,16 @@ def _fill_buckets(checks: Sequence[ServiceCheck], span: int, start: datetime) ->
     )
     if fresh and span == Bucket.Span.HOUR:
         _delete_old(fresh)
+
+
+def delete_with_service(target: Target) -> None:
+    for model, span in product((Bucket, NodeBucket), Bucket.Span):
+        of_span = model._base_manager.filter(span=span)
+        times = of_span.values_list("start", flat=True)
+        if (first := times.order_by("start").first()) and (last := times.order_by("start").last()):
+            are_few = last - first < 2 * RETENTION[span]  # a clock that has jumped leaves too many to name
+            named = between(span, first - timedelta(seconds=span), last) if are_few else Q()
+            of_span.filter(named, target=target).delete()
 
 
 def _delete_old(fresh: Mapping[int, datetime]) -> None:

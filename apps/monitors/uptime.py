@@ -1,26 +1,30 @@
 """Uptime and heartbeat bars of services. Periods without checks are unknown and do not count as uptime."""
 
-from collections import Counter
-from collections.abc import Collection, Iterable
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta
-from typing import Any, NamedTuple, TypedDict
+from datetime import UTC, datetime, timedelta
+from typing import NamedTuple, TypedDict
 
-from django.core.cache import cache
-from django.db.models import DateField, Q, QuerySet, Sum, Value
-from django.db.models.functions import Cast
+from django.db import DatabaseError, transaction
+from django.db.models import Case, DateField, IntegerField, Max, Q, QuerySet, Sum, TextField, Value, When
+from django.db.models.functions import Cast, Substr
 from django.utils import timezone
 
 from apps.monitors._spans import TIMES
-from apps.monitors.models import Bucket
+from apps.monitors.models import Bucket, PastDays
 from apps.monitors.rollup import between, floor
+from apps.rows import upsert
 from apps.targets.models import Target
 
 BARS = 30  # for the last hour
 HOUR, DAY, MONTH = timedelta(hours=1), timedelta(days=1), timedelta(days=30)
 FULL_COVERAGE = 0.95  # below this share of checked time, the window says how much was checked
 GOOD_DAY, FAIR_DAY = 0.999, 0.99  # the uptime of a day that counts as up, and as degraded
-PAST_DAYS_KEPT = 300  # seconds for which the sums of the days before yesterday are cached
+STATES = ("none", "up", "hurt", "part", "failing", "down")  # of a bar, the worst last
+DaySums = dict[str, Sequence[float]]  # see `PastDays`
+NO_CHECKS = (0.0, 0.0, 0)
 SUMS = {
     "uptime": Sum(TIMES["uptime"]),
     "downtime": Sum(TIMES["downtime"]),
@@ -84,21 +88,6 @@ class DailyUptime(NamedTuple):
     share: float | None
 
 
-class _Minute(NamedTuple):
-    """The counts of a bucket."""
-
-    target_id: int
-    start: datetime
-    up: int
-    part: int
-    failing: int
-    down: int
-    hurt: int
-    seconds: float
-    uptime: float
-    downtime: float
-
-
 class _Sums(TypedDict):
     """The seconds of one service in a window."""
 
@@ -112,20 +101,32 @@ def summaries(targets: Iterable[Target], now: datetime | None = None) -> dict[in
     """The uptime of each target, by its key."""
     now = now or timezone.now()
     keys = [target.pk for target in targets]
-    minutes: dict[int, list[_Minute]] = {}
-    recent = Bucket.objects.filter(between(Bucket.Span.MINUTE, now - HOUR, now), target__in=keys)
-    for bucket in map(_Minute._make, recent.annotate(**TIMES).values_list(*_Minute._fields)):
-        minutes.setdefault(bucket.target_id, []).append(bucket)
-    sums = _sums(keys, now)
+    bars, sums = strips(keys, now), _sums(keys, now)
     return {
         pk: UptimeSummary(
-            _bars(minutes.get(pk, []), now),
-            _uptime(HOUR, _sum(minutes.get(pk, []))),
-            _uptime(DAY, sums.get((pk, DAY.days))),
-            _uptime(MONTH, sums.get((pk, MONTH.days))),
+            bars[pk], *(_uptime(window, sums.get((pk, window.days))) for window in (HOUR, DAY, MONTH))
         )
         for pk in keys
     }
+
+
+def strips(keys: Collection[int], now: datetime) -> dict[int, list[str]]:
+    """Returns the worst status in each bar of the last hour. The database reduces the minutes of hundreds of services."""
+    width = HOUR / BARS
+    first = floor(now, width.seconds) - HOUR + width
+    # Connections are in UTC. For ExtractMinute, SQLite would call Python with each row.
+    minute = Cast(Substr(Cast("start", TextField()), len("YYYY-MM-DD hh:") + 1, 2), IntegerField())
+    bar = (minute + 60 - first.minute) % 60 / (60 // BARS)
+    worst = Case(*(When(**{f"{s}__gt": 0}, then=STATES.index(s)) for s in reversed(STATES[1:])), default=0)
+    minutes = Bucket.objects.filter(between(Bucket.Span.MINUTE, first - width / 2, now), target__in=keys)
+    found = {key: ["none"] * BARS for key in keys}
+    for key, i, state in minutes.order_by().values_list("target", bar).annotate(state=Max(worst)):
+        found[key][i] = STATES[state]
+    return found
+
+
+def merge_strips(of_services: Iterable[list[str]]) -> list[str]:
+    return [max(set(states), key=STATES.index) for states in zip(*of_services, strict=True)]
 
 
 def last_day(targets: Iterable[Target]) -> dict[int, Uptime]:
@@ -138,35 +139,52 @@ def last_day(targets: Iterable[Target]) -> dict[int, Uptime]:
 def daily(targets: Iterable[Target], count: int, now: datetime | None = None) -> dict[int, DailyUptime]:
     """The uptime of each target in the last `count` days in UTC, by its key."""
     now = now or timezone.now()
-    today = floor(now, 86400)
-    starts = [today - timedelta(days=i) for i in reversed(range(count))]
-    keys, yesterday = tuple(sorted(target.pk for target in targets)), today - DAY
-    past = cache.get_or_set(
-        f"uptime-days:{today:%F}:{count}:{hash(keys)}",
-        lambda: _sums_by_day(keys, starts[0], yesterday - HOUR),
-        PAST_DAYS_KEPT,
-    )
-    known = past | _sums_by_day(keys, yesterday, now)
+    today, keys = floor(now, 86400), [target.pk for target in targets]
+    starts = [today - DAY * i for i in reversed(range(count))]
+    days = [f"{start:%F}" for start in starts]
+    past, recent = _past_days(keys, days[:-2]), _sums_by_day(keys, today - DAY, now)
     uptimes = {}
     for key in keys:
-        found = [known.get((key, start.date())) for start in starts]
-        share = share_of([(row["uptime"], row["downtime"]) for row in found if row])
-        uptimes[key] = DailyUptime([_day(row) for row in found], share)
+        known = past[key] | recent[key]
+        found = [known.get(day, NO_CHECKS) for day in days]
+        uptimes[key] = DailyUptime(
+            [_day(*sums) for sums in found], share_of([(up, down) for up, down, _ in found])
+        )
     return uptimes
 
 
-def _sums_by_day(keys: Iterable[int], first: datetime, last: datetime) -> dict[tuple[int, date], Any]:
+def _past_days(keys: list[int], days: list[str]) -> dict[int, DaySums]:
+    """Returns the sums of days that no longer change. It adds up only those that are not stored yet."""
+    known: dict[int, DaySums] = {key: {} for key in keys}
+    known |= PastDays.objects.filter(target__in=keys).values_list("target", "sums")
+    by_first_missing = defaultdict(list)
+    for key, sums in known.items():
+        if missing := next((day for day in days if day not in sums), None):
+            by_first_missing[missing].append(key)
+    for missing, lacking in by_first_missing.items():
+        first, last = (datetime.fromisoformat(day).replace(tzinfo=UTC) for day in (missing, days[-1]))
+        for key, added in _sums_by_day(lacking, first, last + DAY - HOUR).items():
+            known[key] = {day: added.get(day) or known[key].get(day, NO_CHECKS) for day in days}
+        with suppress(DatabaseError), transaction.atomic():  # else they are added up again the next time
+            upsert(PastDays, ("target",), ("sums",), [(key, known[key]) for key in lacking])
+    return known
+
+
+def _sums_by_day(keys: list[int], first: datetime, last: datetime) -> dict[int, DaySums]:
     """Sums the hours that begin from `first` to `last`, by service and day."""
     hours = Bucket.objects.filter(between(Bucket.Span.HOUR, first - HOUR, last), target__in=keys)
     # Django's connections are in UTC. For TruncDate, SQLite would call Python with each row.
-    rows = hours.annotate(day=Cast("start", DateField())).order_by().values("target", "day")
-    return {(row["target"], row["day"]): row for row in rows.annotate(**SUMS, hurts=Sum("hurt"))}
+    by_day = hours.order_by().values_list("target", Cast("start", DateField()))
+    found: dict[int, DaySums] = {key: {} for key in keys}
+    for key, day, *sums in by_day.annotate(good=SUMS["uptime"], bad=SUMS["downtime"], hurts=Sum("hurt")):
+        found[key][day.isoformat()] = sums
+    return found
 
 
-def _day(row: Any) -> str:
-    share = _uptime(DAY, row).share
-    if row is None or share is None:
-        return "hurt" if row and row["hurts"] else "none"
+def _day(uptime: float, downtime: float, hurts: float) -> str:
+    if not uptime + downtime:
+        return "hurt" if hurts else "none"
+    share = uptime / (uptime + downtime)
     return "up" if share >= GOOD_DAY else "part" if share >= FAIR_DAY else "down"
 
 
@@ -177,21 +195,11 @@ def _duration(seconds: float) -> str:
     return f"{seconds // size:.0f} {unit}"
 
 
-def _sum(buckets: list[_Minute]) -> _Sums | None:
-    if not buckets:
-        return None
-    return {
-        "target": buckets[0].target_id,
-        "uptime": sum(bucket.uptime for bucket in buckets),
-        "downtime": sum(bucket.downtime for bucket in buckets),
-        "covered": sum(bucket.seconds for bucket in buckets),
-    }
-
-
 def _sums(keys: list[int], now: datetime) -> dict[tuple[int, int], _Sums]:
-    """Of the last day and of the last month; by target and number of days."""
+    """Of the last hour, day and month; by target and number of whole days."""
+    hour = between(Bucket.Span.MINUTE, now - HOUR, now) & Q(target__in=keys)
     month = between(Bucket.Span.HOUR, now - MONTH, now) & Q(target__in=keys)
-    sums = _summed(_last_day(keys, now), DAY).union(_summed(month, MONTH), all=True)
+    sums = _summed(_last_day(keys, now), DAY).union(_summed(hour, HOUR), _summed(month, MONTH), all=True)
     return {(row["target"], row["days"]): row for row in sums}
 
 
@@ -219,20 +227,3 @@ def share_of(times: Collection[tuple[float, float]]) -> float | None:
     """Returns the share of uptime in these pairs of uptime and downtime, or None if they have no time."""
     up, down = sum(up for up, _ in times), sum(down for _, down in times)
     return up / (up + down) if up + down else None
-
-
-def _bars(minutes: list[_Minute], now: datetime) -> list[str]:
-    """The status of each bar: the worst of its checks."""
-    width = 3600 // BARS  # seconds
-    last = floor(now, width)
-    by_bar: dict[datetime, list[_Minute]] = {}
-    for bucket in minutes:
-        by_bar.setdefault(floor(bucket.start, width), []).append(bucket)
-    starts = [last - timedelta(seconds=width * i) for i in reversed(range(BARS))]
-    return [_kind(by_bar.get(start, [])) for start in starts]
-
-
-def _kind(buckets: list[_Minute]) -> str:
-    return next(
-        (k for k in ("down", "failing", "part", "hurt", "up") if any(getattr(b, k) for b in buckets)), "none"
-    )

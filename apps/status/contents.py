@@ -12,7 +12,7 @@ from apps.monitors import uptime
 from apps.monitors.models import EVIDENCE, OUTAGES, Incident
 from apps.monitors.recorder import WRITE_INTERVAL, write_interval
 from apps.monitors.rollup import disturbed
-from apps.monitors.uptime import DailyUptime, UptimeSummary
+from apps.monitors.uptime import DailyUptime
 from apps.schedules import upcoming
 from apps.schedules.models import Schedule
 from apps.status.models import StatusPage
@@ -37,12 +37,16 @@ class ServiceStatus:
     state: str  # a key of `STATES`, which has the worst first
     since: datetime | None  # of its open incident
     experiment: bool  # whether one runs there
-    hour: UptimeSummary
+    bars: list[str]  # of the last hour
     days: DailyUptime
 
     @property
     def word(self) -> str:
         return STATES[self.state]
+
+    @property
+    def text(self) -> str:
+        return uptime.bars_in_words(self.bars)
 
     @property
     def pill(self) -> str:
@@ -115,7 +119,7 @@ def _read(page: StatusPage) -> Status:
     planned = set(of_runs.values_list("target", flat=True))
     outages = [incident for incident in ongoing if incident.target_id not in planned]
     since = {incident.target_id: incident.began_at for incident in outages}
-    hours, experiments = uptime.summaries(targets, now), disturbed()
+    hours, experiments = uptime.strips([target.pk for target in targets], now), disturbed()
     stored_late = write_interval(Target.objects.count()) - WRITE_INTERVAL  # on a large installation
     days = uptime.daily(targets, DAYS, now)
     services = [

@@ -1,6 +1,6 @@
 """The Overview: one content for the page, the weekly mail, shared links, the PDF and the API."""
 
-from apps.dashboard.overview import health, sharing, snapshots, views
+from apps.dashboard.overview import sharing, snapshots, views
 from apps.dashboard.overview.applications import ApplicationRow
 from apps.dashboard.overview.changes import ChangeRow
 from apps.dashboard.overview.choice import of_page, of_period, of_query
@@ -18,7 +18,6 @@ __all__ = [
     "ObjectiveRow",
     "Overview",
     "UpcomingRun",
-    "health",
     "of_page",
     "of_period",
     "of_query",

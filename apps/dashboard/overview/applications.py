@@ -11,11 +11,10 @@ from django.urls import reverse
 from apps.accounts.visibility import once
 from apps.assessments.lists import states
 from apps.dashboard.attention import failing_under_test
-from apps.dashboard.overview import health
 from apps.dashboard.overview.past_scores import PastScores
 from apps.dashboard.overview.services import Service
 from apps.dashboard.overview.snapshots import ServiceScore, Snapshots
-from apps.monitors.uptime import bars_in_words
+from apps.monitors import uptime
 from apps.targets.applications import Application, applications
 from engine.formats.text import count, join
 
@@ -47,7 +46,7 @@ class ServiceRow:
 
     @property
     def health_text(self) -> str:
-        return bars_in_words(self.health)
+        return uptime.bars_in_words(self.health)
 
 
 @dataclass(frozen=True)
@@ -133,7 +132,7 @@ class Table:
         now: datetime,
     ) -> list[ApplicationRow]:
         services = {service.pk: service for one in shown for service in self._members(one)}
-        strips, under_test = health.strips(services, now), once(failing_under_test, failing_under_test)
+        strips, under_test = uptime.strips(services, now), once(failing_under_test, failing_under_test)
         own = {
             key: self._row(service, strips[key], service.status(is_under_test=key in under_test))
             for key, service in services.items()
@@ -182,7 +181,7 @@ def _summed(
         entry.kind,
         status=entry.status if len(services) == 1 else status_of_all,
         is_down=down > 0,
-        health=health.merged(service.health for service in services),
+        health=uptime.merge_strips(service.health for service in services),
         defects=sum(service.defects for service in services),
         tested_at=max(filter(None, (service.tested_at for service in services)), default=None),
         score=scores[-1] if scores else None,

@@ -7,8 +7,7 @@ from django import template
 from django.utils import timezone
 
 from apps.dashboard.attention import failing_under_test
-from apps.dashboard.overview import health
-from apps.monitors.uptime import bars_in_words
+from apps.monitors import uptime
 from apps.targets.models import Target
 
 register = template.Library()
@@ -23,7 +22,7 @@ class Recent(NamedTuple):
 @register.simple_tag
 def recent_health(targets: Iterable[Target]) -> dict[int, Recent]:
     strips, under_test = (
-        health.strips([target.pk for target in targets], timezone.now()),
+        uptime.strips([target.pk for target in targets], timezone.now()),
         failing_under_test(),
     )
-    return {key: Recent(bars, bars_in_words(bars), key in under_test) for key, bars in strips.items()}
+    return {key: Recent(bars, uptime.bars_in_words(bars), key in under_test) for key, bars in strips.items()}

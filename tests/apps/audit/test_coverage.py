@@ -41,7 +41,7 @@ NOT_WATCHED = {  # the reason, and the models for which it holds
     "It is one user's unsaved work.": "dashboard.Setup experiments.KeptDraft",
     "chaosboard measures or computes it.": """
         assessments.Source dashboard.Snapshot monitors.Bucket monitors.Certificate monitors.Incident
-        monitors.IncidentSeries monitors.NodeBucket monitors.RoleChange monitors.Watch runs.Event runs.Figures
+        monitors.IncidentSeries monitors.NodeBucket monitors.PastDays monitors.RoleChange monitors.Watch runs.Event runs.Figures
         runs.Outcome assessments.ListedResult assessments.VersionOfList dashboard.PastScore""",
     "It tracks chaosboard's own work.": """
         assessments.Attempt assessments.Repeat assessments.UnreadRun monitors.Watcher notifications.Closing

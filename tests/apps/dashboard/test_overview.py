@@ -20,7 +20,7 @@ from apps.accounts.roles import Role
 from apps.assessments.models import Finding
 from apps.dashboard import board_state, latest, tasks
 from apps.dashboard.models import OverviewShare, Period, Snapshot
-from apps.dashboard.overview import Overview, health
+from apps.dashboard.overview import Overview
 from apps.experiments.models import Experiment
 from apps.monitors import uptime
 from apps.monitors.models import Bucket, Incident, Watch
@@ -192,13 +192,15 @@ def test_applications_are_ranked_and_a_defect_counts_for_the_service_that_must_c
 
 
 @pytest.mark.parametrize("minute", [0, 37])
-def test_a_strip_is_that_of_the_services_page(shop, minute):
+def test_a_bar_has_the_worst_check_of_its_two_minutes(shop, minute):
     now, dice = floor(timezone.now(), 3600) + timedelta(minutes=minute), Random(1)
-    Bucket.objects.bulk_create(
-        Bucket(target=shop, span=60, start=now - timedelta(minutes=i), **{dice.choice(health.STATES[1:]): 1})
-        for i in (*range(20), *range(30, 70))
-    )
-    assert health.strips([shop.pk], now)[shop.pk] == uptime.summaries([shop], now)[shop.pk].bars
+    states = {
+        now - timedelta(minutes=i): dice.choice(uptime.STATES[1:]) for i in (*range(20), *range(30, 70))
+    }
+    Bucket.objects.bulk_create(Bucket(target=shop, span=60, start=at, **{s: 1}) for at, s in states.items())
+    starts = [floor(now, 120) - timedelta(minutes=2 * i) for i in reversed(range(30))]
+    pairs = ([states.get(at + timedelta(minutes=i), "none") for i in (0, 1)] for at in starts)
+    assert uptime.strips([shop.pk], now)[shop.pk] == [max(pair, key=uptime.STATES.index) for pair in pairs]
 
 
 def test_a_browser_can_convert_each_time(admin_client, shop):

@@ -1,15 +1,19 @@
 """Monitoring writes little: it waits with checks that change nothing, and its rows share pages."""
 
 from datetime import UTC, datetime, timedelta
+from itertools import product
 
 import pytest
 from django.db import connection
+from django.db.models import Q
 from django.test.utils import CaptureQueriesContext
 from django.utils import timezone
 
+from apps.accounts import visibility
 from apps.monitors import recorder, rollup, uptime
-from apps.monitors.models import Bucket
+from apps.monitors.models import Bucket, NodeBucket
 from apps.targets.models import Node
+from apps.targets.services import delete_target
 from engine.inspection import Health
 from tests.support.rows import factories
 
@@ -57,10 +61,41 @@ def test_uptime_finds_the_buckets_of_a_service_by_the_whole_index():
     with CaptureQueriesContext(connection) as queries:
         uptime.summaries(targets), uptime.daily(targets, 90)
     with connection.cursor() as cursor:
-        plans = [cursor.execute(f"EXPLAIN QUERY PLAN {query['sql']}").fetchall() for query in queries]
+        reads = [query["sql"] for query in queries if query["sql"].startswith("SELECT")]
+        plans = [cursor.execute(f"EXPLAIN QUERY PLAN {sql}").fetchall() for sql in reads]
     steps = [step[-1] for plan in plans for step in plan if "monitors_bucket" in step[-1]]
     assert steps
     assert [step for step in steps if not step.endswith("(span=? AND start=? AND target_id=?)")] == []
+
+
+def test_a_teams_condition_does_not_multiply_the_lookups_of_one_services_buckets():
+    target, now = factories.target(), timezone.now()
+    own = rollup.between(3600, now - timedelta(days=1), now) & Q(target=target)
+    Bucket.objects.create(target=target, span=3600, start=rollup.floor(now, 3600))
+    for team, count in ((None, 1), (12345, 0)):
+        places = frozenset([visibility.Place(team)])
+        with visibility.seeing(visibility.Sight(places, places)):
+            assert Bucket.objects.filter(own).count() == count
+            assert '"target_id" IN' not in str(Bucket.objects.filter(own).query)
+
+
+def test_a_deleted_service_takes_its_buckets_along_and_reads_no_others():
+    deleted, other = (factories.target(name) for name in "ab")
+    for target, span, ago in product((deleted, other), (60, 3600), (0, 1, 500)):
+        place = {
+            "target": target,
+            "span": span,
+            "start": rollup.floor(timezone.now(), span) - timedelta(seconds=span * ago),
+        }
+        Bucket.objects.create(**place)
+        NodeBucket.objects.create(**place, nodes={})
+    with CaptureQueriesContext(connection) as queries:
+        delete_target(deleted)
+    for model in (Bucket, NodeBucket):
+        assert list(model.objects.values_list("target", flat=True)) == [other.pk] * 6
+    with connection.cursor() as cursor:
+        plans = [cursor.execute(f"EXPLAIN QUERY PLAN {query['sql']}").fetchall() for query in queries]
+    assert [step[-1] for plan in plans for step in plan if "SCAN" in step[-1] and "bucket" in step[-1]] == []
 
 
 def test_the_buckets_of_a_period_leave_out_its_first_moment():

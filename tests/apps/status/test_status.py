@@ -125,6 +125,16 @@ def test_uptime_is_by_days_of_utc(settings, zone: str) -> None:
     assert daily.share == pytest.approx(6 / 7)
 
 
+def test_the_hours_of_a_past_day_are_added_up_only_once() -> None:
+    target, now = factories.target(), datetime(2026, 3, 9, 12, tzinfo=UTC)
+    for day, health in ((5, Health.UP), (6, Health.DOWN), (8, Health.DOWN)):
+        check(target, health, datetime(2026, 3, day, 23, tzinfo=UTC))
+    assert uptime.daily([target], 5, now)[target.pk].bars == ["up", "down", "none", "down", "none"]
+    target.buckets.filter(start__lt=datetime(2026, 3, 8, tzinfo=UTC)).delete()
+    later = uptime.daily([target], 5, now.replace(day=10))[target.pk]
+    assert later.bars == ["down", "none", "down", "none", "none"]
+
+
 def test_a_page_without_services_does_not_say_that_all_are_up(admin_client: Client, client: Client) -> None:
     page = add(admin_client, factories.target())
     Target.objects.all().delete()
