@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+import pytest
 from django.db.migrations import AddField, RenameField, RenameModel
 from django.db.migrations.loader import MigrationLoader
 from django.db.migrations.operations.base import Operation
@@ -27,3 +28,11 @@ def breaks_the_version_before(operation: Operation) -> bool:
 
 def test_no_migration_breaks_the_version_before_it() -> None:
     assert [name for name, operation in operations() if breaks_the_version_before(operation)] == []
+
+
+@pytest.mark.parametrize(
+    ("app", "model", "last"), [("runs", "run", "result"), ("assessments", "assessment", "report")]
+)
+def test_the_largest_column_stays_the_last(app: str, model: str, last: str) -> None:
+    """Else SQLite reads it for each row that a list looks at. After a new column, add the operation `StoreLast`."""
+    assert [*MigrationLoader(None).project_state().models[app, model].fields][-1] == last
