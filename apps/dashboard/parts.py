@@ -17,6 +17,7 @@ from django.template.loader import render_to_string
 from apps.accounts import visibility
 from apps.dashboard import board_state, home, overview, service_map
 from apps.dashboard.demo.views import banner as demo_banner
+from apps.dashboard.overview.signs import read_signs
 from apps.runs import active_faults
 from apps.runs.injections import ActiveRow
 from apps.runs.pages.filters import number
@@ -55,11 +56,12 @@ class Part:
 class Kept:
     part: Part | None = None
     until: float = 0.0  # in monotonic seconds
+    signs: object = None  # of the Overview, from before the part was rendered
     lock: Lock = field(default_factory=Lock)
     asked_at: deque[float] = field(default_factory=lambda: deque(maxlen=CROWD))
 
 
-def status(_: QueryDict | None = None) -> dict[str, Any]:
+def status() -> dict[str, Any]:
     """What every page shows at its top: the halt, problems of the board itself, and the active faults."""
     problems = [part for part in board_state.latest.get().problems if part.state == board_state.BAD]
     disk_full = reserves.state_full(settings.CHAOSBOARD_STATE)
@@ -82,6 +84,10 @@ def status(_: QueryDict | None = None) -> dict[str, Any]:
     }
 
 
+def _status_once(_: QueryDict) -> dict[str, Any]:
+    return visibility.once(status, status)
+
+
 def _indicator(faults: list[ActiveRow]) -> dict[str, str]:
     """A fault on several nodes counts once."""
     if any(fault["state"] == "stuck" for fault in faults):
@@ -101,8 +107,8 @@ def _monitoring(asked: QueryDict) -> dict[str, Any]:
 
 
 PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
-    "banners": ("parts/banners.html", status),
-    "indicator": ("parts/fault_indicator.html", status),
+    "banners": ("parts/banners.html", _status_once),
+    "indicator": ("parts/fault_indicator.html", _status_once),
     "board": ("dashboard/_board.html", board_state.context),
     "demo": ("dashboard/demo/banner.html", demo_banner),
     "incidents": ("dashboard/overview/incidents.html", overview.of_page),
@@ -118,6 +124,7 @@ PARTS: dict[str, tuple[str, Callable[[QueryDict], dict[str, Any]]]] = {
     "heartbeats": ("monitors/_heartbeat_list.html", _monitoring),
     "faults": ("runs/_active_faults.html", lambda _: active_faults.context()),
 }
+OVERVIEW_PARTS = ("incidents", "figures", "changed", "services", "findings", "activity")
 _kept: OrderedDict[Any, Kept] = OrderedDict()
 _kept_lock = Lock()
 
@@ -126,7 +133,7 @@ def render(name: str, context: dict[str, Any] | None = None) -> Part:
     """The part as it is now; `name` may have a query, as in `services?q=shop`. `context`: where it is known already."""
     kept = _keep(name)
     began = time.monotonic()
-    kept.part = _render(name, context)
+    kept.signs, kept.part = None, _render(name, context)
     ended = time.monotonic()
     kept.until = ended + max(MIN_AGE, (ended - began) / MAX_SHARE)
     return kept.part
@@ -151,7 +158,12 @@ def shared(name: str) -> Part:
     if not kept.lock.acquire(blocking=kept.part is None) and kept.part:
         return kept.part
     try:
-        return kept.part if kept.part and time.monotonic() < kept.until else render(name)
+        if kept.part and time.monotonic() < kept.until:
+            return kept.part
+        signs = visibility.once(read_signs, read_signs) if name.partition("?")[0] in OVERVIEW_PARTS else None
+        part = kept.part if kept.part and signs and signs == kept.signs else render(name)
+        kept.signs = signs
+        return part
     finally:
         kept.lock.release()
 

@@ -17,8 +17,6 @@ from apps.hours.periods import quick_choices
 from apps.targets.models import Target
 from engine.errors import BadInput, Refused
 
-OVERVIEW_PARTS = ("incidents", "figures", "changed", "services", "findings", "activity")
-
 
 @require_safe
 def home(request: HttpRequest) -> HttpResponse:
@@ -35,7 +33,7 @@ def home(request: HttpRequest) -> HttpResponse:
         "any_service": any_service,
         "has_only_demo": all(demo_states),
         # Rendering these here keeps the stack shallow: see `engine.runtime.garbage.on_large_stack`.
-        "parts": {name: parts.for_new_page(name + query) for name in OVERVIEW_PARTS if any_service},
+        "parts": {name: parts.for_new_page(name + query) for name in parts.OVERVIEW_PARTS if any_service},
         "chosen": chosen,
         "quick_choices": quick_choices(),
         "periods": Period.choices,

@@ -7,10 +7,12 @@ from threading import Event, Lock
 
 import pytest
 from django.test import Client
+from django.utils import timezone
 
 from apps.dashboard import parts
+from apps.dashboard.overview import signs
 from apps.runs.services import halt
-from tests.support.rows import factories
+from tests.support.rows import factories, stored_defects
 from tests.support.servers.addresses import state
 
 __all__ = ["state"]
@@ -33,6 +35,34 @@ def test_a_page_is_sent_only_what_has_changed(admin_client: Client) -> None:
     changed = admin_client.get("/changes/", {"services": tag, "services?q=nothing": ""}).json()
     assert "shop" in changed["services"]["html"]
     assert "shop" not in changed["services?q=nothing"]["html"]
+
+
+def test_the_overview_is_rendered_again_only_after_a_change_or_a_minute(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def is_rendered() -> bool:
+        before = parts._keep("services").part
+        return parts.shared("services") is not before
+
+    monkeypatch.setattr(signs, "MAX_AGE", 1e12)
+    experiment = factories.experiment()
+    nodes, now = experiment.target.nodes, timezone.now()
+    for change in (
+        lambda: nodes.update(up=True),
+        lambda: nodes.update(up=False),
+        lambda: experiment.target.incidents.create(status="down", began_at=now, seen_at=now),
+        lambda: experiment.target.incidents.update(ended_at=now),
+        lambda: factories.run(experiment, state="done"),
+        lambda: stored_defects.defect(experiment.target),
+        lambda: parts.render("services"),
+        lambda: monkeypatch.setattr(signs, "MAX_AGE", 1e9),
+    ):
+        change()
+        assert [is_rendered(), is_rendered()] == [True, False]
+    run = factories.run(experiment, state="queued")
+    assert [is_rendered(), is_rendered()] == [True, True]
+    experiment.target.runs.filter(pk=run.pk).update(state="done")
+    assert [is_rendered(), is_rendered()] == [True, False]
 
 
 def test_what_all_see_is_rendered_once(monkeypatch: pytest.MonkeyPatch, admin_client: Client) -> None:
