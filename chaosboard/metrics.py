@@ -1,5 +1,6 @@
 """Metrics for Prometheus, read from the database when they are asked for."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from typing import Any
@@ -63,12 +64,13 @@ def _gauge(name: str, text: str, labels: list[str], samples: Samples) -> GaugeMe
 def _services() -> Iterator[GaugeMetricFamily]:
     """A service without data has no sample in `service_up`."""
     labels = ["service", "environment"]
-    targets = Target.objects.select_related("environment").prefetch_related("nodes")
+    by_service = defaultdict(list)
+    for key, is_up, is_failing in Node.objects.values_list("target", "up", "failing"):
+        by_service[key].append(_state(is_up, is_failing))
     up: dict[tuple[str, ...], float] = {}
     nodes: dict[tuple[str, ...], float] = {}
-    for target in targets:
-        name = (target.name, target.environment.name)
-        states = [_state(node) for node in target.nodes.all()]
+    for key, service, environment in Target.objects.values_list("pk", "name", "environment__name"):
+        name, states = (service, environment), by_service[key]
         nodes |= {(*name, state): states.count(state) for state in ("up", "degraded", "down", "unknown")}
         if set(states) - {"unknown"}:
             up[name] = float("up" in states)
@@ -109,10 +111,10 @@ def _node_figures() -> Iterator[GaugeMetricFamily]:
     yield _gauge("heartbeat_last_call_timestamp_seconds", "When the job last called.", labels, times)
 
 
-def _state(node: Node) -> str:
-    if node.up is None:
+def _state(is_up: bool | None, is_failing: bool) -> str:
+    if is_up is None:
         return "unknown"
-    return "up" if node.up else "degraded" if node.failing else "down"
+    return "up" if is_up else "degraded" if is_failing else "down"
 
 
 def _runs() -> Iterator[GaugeMetricFamily]:
@@ -140,8 +142,8 @@ def _experiments() -> Iterator[GaugeMetricFamily]:
     conclusive = Figures.objects.filter(experiment=OuterRef("pk"), verdict__in=("held", "violated"))
     newest = Subquery(conclusive.order_by("-run_id").values("run")[:1])
     last = Experiment.objects.filter(archived=False).order_by().values_list(newest)
-    figures = Figures.objects.filter(pk__in=last).select_related("experiment", "target__environment")
-    named = {(row.experiment.name, row.target.name, row.target.environment.name): row for row in figures}
+    columns = ("experiment__name", "target__name", "target__environment__name", "verdict", "at", "recover")
+    named = {row[:3]: row for row in Figures.objects.filter(pk__in=last).values_list(*columns, named=True)}
     labels = ["experiment", "service", "environment"]
     passed = {name: float(row.verdict == "held") for name, row in named.items()}
     yield _gauge("experiment_passed", "Whether the last run passed.", labels, passed)

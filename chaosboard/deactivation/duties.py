@@ -295,7 +295,9 @@ class RecoveryLinkDuty(LinkDuty):
 
     def permits(self, successor: User) -> bool:
         """A signed report outlives its service."""
-        with seeing(sight(successor, Role.OWNER)):
+        if (as_owner := sight(successor, Role.OWNER)).reached == frozenset():  # most users, with no query
+            return False
+        with seeing(as_owner):
             return bool(RecoveryShare.objects.filter(pk=self.row.pk).exists())
 
 
