@@ -1,3 +1,4 @@
+import gc
 from importlib import import_module
 
 from django.apps import AppConfig
@@ -14,3 +15,6 @@ class BoardConfig(AppConfig):
         large_keys.install()
         import_module("chaosboard.checks")
         import_module("chaosboard.celery")
+        if not gc.isenabled():  # see `chaosboard.manage`
+            gc.freeze()
+            gc.enable()

@@ -2,11 +2,12 @@
 
 import os
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
 from engine import VERSION
-from engine.runtime import crash, terminal
+from engine.runtime import crash, garbage, terminal
 
 OF_BOARD = {
     "up": "start the dashboard",
@@ -51,9 +52,11 @@ def main() -> int:
         return _board(name, arguments)
     crash.exit_inconclusive()
     os.environ["CHAOSBOARD_STATE"] = str(_state_of_board())
-    from engine.__main__ import main as engine
+    mostly_imports = name == "list" or (name == "run" and "--dry-run" in arguments)
+    with garbage.never_searched() if mostly_imports else nullcontext():
+        from engine.__main__ import main as engine
 
-    return engine([name, *arguments], prog="chaosboard", others=OF_BOARD, render_pdf=_render_pdf)
+        return engine([name, *arguments], prog="chaosboard", others=OF_BOARD, render_pdf=_render_pdf)
 
 
 def _render_pdf(*parts: Any) -> bytes:

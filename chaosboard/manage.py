@@ -1,5 +1,6 @@
 """Django's commands, behind `manage.py`, `chaosboard manage` and `python -m chaosboard.manage`."""
 
+import gc
 import os
 import sys
 from typing import Any
@@ -18,10 +19,13 @@ def main(argv: list[str]) -> None:
     keep_private(STATE)
     if argv[1:2] == ["halt"]:
         fast_halt.halt(argv[2:])
+    from django.apps import apps
     from django.core.management import execute_from_command_line
     from django.db import OperationalError
 
     _keep_colors()
+    if not apps.ready:  # a fork has them already
+        gc.disable()  # until `BoardConfig.ready`: the search for garbage takes a tenth of the imports' time
     try:
         execute_from_command_line(argv)
     except OperationalError as error:

@@ -18,6 +18,8 @@ def has_worker() -> bool:
 
 
 class VerdictCommand(BaseCommand):
+    requires_system_checks = ["settings"]  # the others would import all pages
+
     def run_from_argv(self, argv: list[str]) -> None:
         self._called_from_command_line = True  # the parser then prints its usage, and raises no CommandError
         with usage_as_bad_input():

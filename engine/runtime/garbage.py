@@ -33,6 +33,14 @@ def paused() -> Iterator[None]:
             gc.enable()
 
 
+@contextmanager
+def never_searched() -> Iterator[None]:
+    """For a short command, which ends before its garbage matters."""
+    with paused():
+        yield
+        gc.freeze()
+
+
 def on_large_stack(act: Callable[[], T]) -> T:
     """What `act` returns; for deep calls such as those of a page, which take a seventh less time.
 

@@ -12,6 +12,7 @@ from engine.errors import EngineError
 
 class Command(BaseCommand):
     help = "Writes the recovery report of an application for a period"
+    requires_system_checks = ["settings"]  # the others would import all pages
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("application", help="its name, ENVIRONMENT/NAME or its id")

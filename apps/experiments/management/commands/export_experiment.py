@@ -14,6 +14,7 @@ from engine.runtime import terminal
 
 class Command(BaseCommand):
     help = "Writes the YAML of an experiment's newest version to standard output."
+    requires_system_checks = ["settings"]  # the others would import all pages
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("name", help="name of the experiment, or ENVIRONMENT/NAME")

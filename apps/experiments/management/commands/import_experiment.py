@@ -13,6 +13,7 @@ from engine.formats import document
 
 class Command(BaseCommand):
     help = "Imports an experiment from a file, including files of other tools. If the name exists, it saves a new version."
+    requires_system_checks = ["settings"]  # the others would import all pages
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", help="the file, or - for standard input")

@@ -10,6 +10,7 @@ from engine.errors import EngineError
 
 class Command(BaseCommand):
     help = "Writes the report of a run into a file."
+    requires_system_checks = ["settings"]  # the others would import all pages
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("run", type=int, help="number of the run")

@@ -12,6 +12,7 @@ from engine.target.local_paths import anchored_document
 
 class Command(BaseCommand):
     help = "Adds the services listed under `targets:` in a file. Those with the same name and environment are updated."
+    requires_system_checks = ["settings"]  # the others would import all pages
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("file", type=Path, help="a YAML file, as `lab up` writes it")
