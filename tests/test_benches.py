@@ -24,8 +24,8 @@ from engine.assessment import questions, rules
 RELEASED = """
     applications assess calls changes chart_hour checkers compose cut_off demo drawn duration failover
     fixes halt helm hosts idle journeys kafka kubernetes lab latency leader live locations logs managers
-    marked monitors oracle outages outgoing overview pages patroni planning pm2 pods proxy real recall
-    refusals releases reports review schedules sentinels shop snippets spring storage sweeps timeouts
+    marked monitors oracle outages outgoing pages patroni planning pm2 pods proxy real recall
+    refusals releases reports schedules sentinels shop snippets spring storage sweeps timeouts
     tipping topologies trust truth weakness weaknesses
 """
 

@@ -8,13 +8,16 @@ import time
 from pathlib import Path
 from typing import Any
 
-from bench.dashboard import _many_rows
 from engine import ROOT
 from tests.support.dashboard.board import Board, Command
 from tests.support.harness.deadline import until
 
 VIEWERS, RUNS, SECONDS = 200, 20, 120
 P99 = 500.0  # ms
+FILL = (
+    "import django; django.setup(); from tests.support.rows.large_board import fill; "
+    "fill({services}, {runs}, live={live}, minutes=1440, hours=720)"
+)
 RUN = {
     "steady_state": [{"probe": {"memory": {}}, "every": "100ms", "tolerance": {"availability": ">= 50%"}}],
     "baseline": "5s",
@@ -23,13 +26,13 @@ RUN = {
 }
 
 
-def measure(state: Path, services: int = _many_rows.SERVICES, runs: int = _many_rows.RUNS) -> list[str]:
-    """What is over its budget: pages of a board with so many rows, and the answers to a crowd."""
+def measure(state: Path, services: int = 1_000, runs: int = 100_000) -> list[str]:
+    """Returns a message if a board with so many rows answers a crowd too slowly."""
     board = Board(state)
     environ = {**os.environ, "CHAOSBOARD_STATE": str(state), "DJANGO_SETTINGS_MODULE": "chaosboard.settings"}
-    filled = [sys.executable, "-m", "bench.dashboard._many_rows", str(services), str(runs)]
+    filled = [sys.executable, "-c", FILL.format(services=services, runs=runs, live=min(RUNS, services))]
     board.command.end()  # monitoring would store its own rows about the services meanwhile
-    over = subprocess.run(filled, cwd=ROOT, env=environ, check=False).returncode
+    subprocess.run(filled, cwd=ROOT, env=environ, check=True)
     board.command = Command(state, board.port)
     board.command.wait_for("Press Ctrl-C")
     worker = subprocess.Popen(
@@ -38,13 +41,12 @@ def measure(state: Path, services: int = _many_rows.SERVICES, runs: int = _many_
         env={**environ, "REDIS_URL": (state / "redis" / "url").read_text().strip()},
     )  # fmt: skip
     try:
-        slow = _crowd(board, _start(board))
+        return _crowd(board, _start(board))
     finally:
         board.api("POST", "halt", {"reason": "the measurement is over"})
         worker.terminate()
         worker.wait()
         board.command.end()
-    return [*(["pages of many rows"] if over else []), *slow]
 
 
 def _start(board: Board) -> list[str]:

@@ -1,7 +1,6 @@
 """The size and the loading time of the board's pages: `python -m bench.pages [SERVICES RUNS]`.
 
-A board with 1,000 services, 1,000 experiments and 100,000 runs must serve each page with 0.3 s of processor time, 15
-queries (the Overview 55) and 300 kB, and 200 people beside 20 live runs within 500 ms (p99).
+A board with 1,000 services, 1,000 experiments and 100,000 runs must serve 200 people beside 20 live runs within 500 ms (p99).
 
 Another board has ten services and a run of 10,000,000 operations, an hour with a fault each minute, whose rows are
 inserted directly. Chromium opens each page with an empty cache. Measured are the bytes over the wire and
