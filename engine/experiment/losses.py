@@ -116,10 +116,10 @@ def first_part(steps: Sequence[Step], step: Step) -> str:
 
 def entries(steps: Sequence[Step], target: str) -> tuple[Step, ...]:
     """Returns one step for each entry of the document, so that a loss stands in place of its parts."""
-    return tuple(_joined(parts, target) for parts in _by_entry(steps))
+    return tuple(_join_parts(parts, target) for parts in _by_entry(steps))
 
 
-def _joined(parts: Sequence[Step], target: str) -> Step:
+def _join_parts(parts: Sequence[Step], target: str) -> Step:
     if (loss := parts[0].loss) is None:
         return parts[0]
     whole = cast(Fault, loss.with_services([part.service or target for part in parts]))
@@ -137,7 +137,7 @@ def at_entries(problems: Iterable[Problem], steps: Sequence[Step], target: str) 
             head, number, *rest = problem.where.split(".")
             i, step = origins[int(number)]
             if step.loss:
-                rest = [_joined([step], target).kind]
+                rest = [_join_parts([step], target).kind]
                 why = f"Can't lose {step.loss.place} in {step.service or target}: "
                 problem = replace(problem, message=Reason(why + problem.message, cause_of(problem.message)))
             problem = replace(problem, where=".".join([head, str(i), *rest]))
