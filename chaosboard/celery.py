@@ -16,7 +16,6 @@ from django.conf import settings
 from chaosboard.paths import STATE
 from engine import VERSION
 from engine.state import keep_private
-from engine.undo import warden
 
 os.environ.setdefault("DJANGO_SETTINGS_MODULE", "chaosboard.settings")
 keep_private(STATE)
@@ -51,6 +50,7 @@ def _share_modules(**_more: Any) -> None:
 @worker_ready.connect
 def _worker_lives(sender: Any, **_more: Any) -> None:
     from apps.live.presence import announce  # as above
+    from engine.undo import warden  # not above: the scheduler would load the drivers
 
     queues = tuple(queue for queue in sender.app.amqp.queues.consume_from if not queue.startswith("site."))
     announce("worker", VERSION, queues, lambda: warden.watching(Path(os.environ["CHAOSBOARD_STATE"])))

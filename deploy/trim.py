@@ -32,6 +32,7 @@ WITH_SYMBOLS = ("aiohttp", "aiokafka", "asyncmy", "cryptography", "httptools", "
 GENERATED = "kubernetes/client"  # kept as bytecode alone: nobody reads it, and it is slow to compile
 LOADED = (
     "aiokafka aiormq apprise asyncmy asyncssh celery.apps.worker celery.apps.beat chaosboard.asgi chaosboard.urls "
+    "chaosboard.supervisor.celery_parts "
     "docker engine.run.runner grpc kombu.transport.redis kubernetes psycopg pyarrow.compute pyarrow.csv pyarrow.json "
     "pymongo pyroute2 redis.asyncio scipy.sparse.csgraph uvicorn uvloop"
 )

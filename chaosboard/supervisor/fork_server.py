@@ -18,7 +18,19 @@ NAME = "fork-server"
 # Modules that several parts need. Importing them must start no thread, and open no file or shared memory.
 SHARED = (
     "chaosboard.urls",
-    "celery.bin.celery",
+    "chaosboard.tasks",
+    "chaosboard.mcp.http",
+    "chaosboard.serving.pages_in_threads",
+    "apps.monitors.process",
+    "apps.runs.tasks",
+    "channels.auth",
+    "django.db.models.sql.compiler",
+    "uvicorn.protocols.http.auto",
+    "uvicorn.protocols.websockets.auto",
+    "celery.bin.beat",
+    "celery.bin.worker",
+    "celery.app.log",
+    "celery.worker.components",
     "celery.apps.worker",
     "celery.apps.beat",
     "celery.app.amqp",
@@ -56,6 +68,7 @@ def load() -> None:
     django.setup()
     for module in SHARED:
         import_module(module)
+    import_module("chaosboard.celery").app.finalize()
     for family in FAMILIES:  # only the built-in members, because other packages may not expect a fork
         for member in import_module(family).REGISTRY.modules.values():
             import_module(member)

@@ -74,8 +74,7 @@ def board(state: Path, host: str, port: int) -> list[Part]:
     """Every part but Redis and the link proxy."""
     address = url_of(host, port)
     python = sys.executable
-    # The checks have passed when the database was prepared; they load every page, which takes each process a second.
-    celery = (python, "-m", "celery", "-A", "chaosboard", "--skip-checks")
+    celery = (python, "-m", "chaosboard.supervisor.celery_parts")
     worker = (*celery, "worker", "-l", "INFO")
     quick = ("--without-gossip", "--without-mingle", "--without-heartbeat")
     web = (

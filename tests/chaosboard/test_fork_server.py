@@ -24,7 +24,7 @@ SLEEPER = "import time; print('here', flush=True); time.sleep(600)"
 STOPPING = threading.Event()
 # Each takes 5 MB or more, and an idle board needs none of them
 HEAVY = {"apprise", "asyncssh", "docker", "grpc", "kubernetes", "mcp", "psycopg", "pyarrow"}
-HEAVY |= {"opentelemetry.exporter", "scipy.sparse", "sphinx", "weasyprint"}
+HEAVY |= {"opentelemetry.exporter", "prompt_toolkit", "scipy.sparse", "sphinx", "weasyprint"}
 OF_THE_FORKS = {"celery", "django.db", "httpx", "numpy", "pydantic", "redis"}
 
 

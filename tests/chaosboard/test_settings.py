@@ -39,8 +39,8 @@ OF_ASSISTANTS = {"CHAOSBOARD_TOKEN"}  # see docs/api.md
 COMMANDS = [
     ["manage.py", "check"],
     ["-m", "uvicorn", "chaosboard.asgi:application"],
-    ["-m", "celery", "-A", "chaosboard", "--skip-checks", "worker"],
-    ["-m", "celery", "-A", "chaosboard", "--skip-checks", "beat"],
+    ["-m", "chaosboard.supervisor.celery_parts", "worker"],
+    ["-m", "chaosboard.supervisor.celery_parts", "beat"],
     ["-m", "chaosboard.supervisor"],
 ]
 
