@@ -3,32 +3,38 @@
 All processes of `make up` count, with its Redis. The peer is another version of chaosboard, on the same libraries.
 A start lasts until all parts are up. Memory is measured on a new board, and again after four runs at once and their pages.
 With `--from-nothing ROUNDS`, it compares the first start of `make demo` with that of `make up` instead.
+With `--memory`, it measures only the memory of `make up`, and of two sites without their PostgreSQL and Redis.
+The peer must then be an earlier version, since this one upgrades its tables.
 """
 
 import argparse
+import compileall
 import os
 import subprocess
 import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
 import psutil
 
-from bench.overhead import _first_start
+from bench.overhead import _first_start, _sites
 from chaosboard import ports, processes
 from engine import ROOT
 from engine.inspection.sources.processes import PORTS
 from engine.lab.programs import VALKEY
 from tests.support.dashboard.board import Board, Command, clear
+from tests.support.databases.postgres import empty_database
 from tests.support.harness.deadline import until
 
 SETTLE = 25.0  # seconds after a start or a run that are not measured
 RUNS = 4  # at once
 BOUND, MEMORY_BOUND, START_BOUND = 0.01, 400.0, 8.0  # of a core, MB, seconds
+MEMORY_GOALS = {"up": 300.0, "sites": 800.0}  # MB
 PAGES = ("/", "/services/", "/experiments/", "/runs/", "/schedules/", "/consistency/", "/metrics")
 
 
@@ -55,21 +61,21 @@ def spent(board: Board) -> Counter[str]:
     return seconds
 
 
-def memory(board: Board) -> Figure:
+def memory(parts: dict[psutil.Process, str]) -> Figure:
     """PSS as if the board were alone: a library that other programs have loaded too, such as this one, counts whole."""
     by_part: Counter[str] = Counter()
     files: Counter[str] = Counter()
     private = 0
-    for process, part in members(board.command, board.state).items():
+    for process, part in parts.items():
         rollup = dict(
             line.split()[:2] for line in Path(f"/proc/{process.pid}/smaps_rollup").read_text().splitlines()
         )
         by_part[part] += int(rollup["Pss:"]) * 1024
         private += (int(rollup["Pss:"]) - int(rollup["Pss_File:"])) * 1024
         files |= Counter({mapped.path: mapped.rss - mapped.anonymous for mapped in process.memory_maps()})
-    parts = ", ".join(f"{part} {size / 1e6:.0f}" for part, size in by_part.most_common())
+    sizes = ", ".join(f"{part} {size / 1e6:.0f}" for part, size in by_part.most_common())
     alone = max(private + files.total(), by_part.total())
-    return Figure(alone / 1e6, "MB", f"PSS beside other programs {by_part.total() / 1e6:.0f} MB: {parts}")
+    return Figure(alone / 1e6, "MB", f"PSS beside other programs {by_part.total() / 1e6:.0f} MB: {sizes}")
 
 
 def idling(board: Board, seconds: float) -> Figure:
@@ -144,10 +150,10 @@ def measure(root: Path, folder: Path, seconds: float) -> dict[str, Figure]:
         try:
             time.sleep(SETTLE)
             figures["idle"] = idling(board, seconds)
-            figures["memory"] = memory(board)
+            figures["memory"] = memory(members(board.command, board.state))
             figures[f"start of {RUNS} runs"] = use(board)
             time.sleep(SETTLE)
-            figures["memory after use"] = memory(board)
+            figures["memory after use"] = memory(members(board.command, board.state))
         finally:
             board.command.end()
         figures["later start"] = start(used, root)
@@ -155,6 +161,32 @@ def measure(root: Path, folder: Path, seconds: float) -> dict[str, Figure]:
         clear(new)
         clear(used)
     return figures
+
+
+def memory_of_up(root: Path, state: Path) -> Figure:
+    command = Command(state, ports.choose(1)[0], root=root)
+    try:
+        command.wait_for("Press Ctrl-C")
+        time.sleep(SETTLE)
+        return memory(members(command, state))
+    finally:
+        command.end()
+        clear(state)
+
+
+def memory_of_sites(root: Path, folder: Path, database: str) -> Figure:
+    with _sites.run_sites(root, Path(tempfile.mkdtemp(dir=folder)), database) as states:
+        time.sleep(SETTLE)
+        return memory({each: processes.part(each) for state in states for each in processes.marked(state)})
+
+
+def measure_memory(root: Path, folder: Path, database: str, cases: Iterable[str]) -> dict[str, Figure]:
+    for package in ("apps", "chaosboard", "engine"):
+        compileall.compile_dir(root / package, quiet=1)
+    return {
+        case: memory_of_up(root, folder / "up") if case == "up" else memory_of_sites(root, folder, database)
+        for case in cases
+    }
 
 
 def checkout(peer: str, folder: Path) -> Path:
@@ -166,18 +198,22 @@ def checkout(peer: str, folder: Path) -> Path:
     return folder
 
 
-def main(seconds: float = 60.0, peer: str = "", from_nothing: int = 0) -> int:
+def main(seconds: float = 60.0, peer: str = "", from_nothing: int = 0, cases: list[str] | None = None) -> int:
     os.environ.setdefault(PORTS, "1")  # the overview would connect to every local port
     if from_nothing:
         return _first_start.compare(from_nothing)
-    with tempfile.TemporaryDirectory(prefix="chaosboard-idle-") as folder:
-        theirs = measure(checkout(peer, Path(folder, "code")), Path(folder, "peer"), seconds) if peer else {}
-        ours = measure(ROOT, Path(folder, "ours"), seconds)
-    bounds = {
-        "idle": 100 * BOUND,
-        "memory": MEMORY_BOUND,
-        "later start": START_BOUND,
-    }
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="chaosboard-idle-")))
+        code = checkout(peer, folder / "code") if peer else None
+        if cases is None:
+            bounds = {"idle": 100 * BOUND, "memory": MEMORY_BOUND, "later start": START_BOUND}
+            theirs = measure(code, folder / "peer", seconds) if code else {}
+            ours = measure(ROOT, folder / "ours", seconds)
+        else:
+            bounds = {case: MEMORY_GOALS[case] for case in cases or MEMORY_GOALS}
+            database = stack.enter_context(empty_database()) if "sites" in bounds else ""
+            theirs = measure_memory(code, folder, database, bounds) if code else {}
+            ours = measure_memory(ROOT, folder, database, bounds)
     for name, figure in ours.items():
         other = theirs.get(name)
         beside = f", peer {peer} {other}, ratio {figure.value / other.value:.2f}" if other else ""
@@ -194,5 +230,12 @@ if __name__ == "__main__":
     parser.add_argument("--peer", default="", help="a commit, or the directory of a checkout")
     parser.add_argument(
         "--from-nothing", type=int, default=0, metavar="ROUNDS", help="time make demo and make up"
+    )
+    parser.add_argument(
+        "--memory",
+        dest="cases",
+        nargs="*",
+        choices=MEMORY_GOALS,
+        help="measure only memory; default: of both",
     )
     sys.exit(main(**vars(parser.parse_args())))
