@@ -28,7 +28,7 @@ from engine.wire import (
 from engine.wire.dial import Handshake, is_address, try_tls
 
 ODD = "an odd answer: is it a service of this kind?"
-HANDSHAKE_TIMEOUT = 1.0  # seconds
+HANDSHAKE_TIMEOUT = 1.0  # seconds, for a node that should not speak TLS
 HANDSHAKE_INTERVAL = 60.0  # seconds for which its result is used
 
 
@@ -62,7 +62,7 @@ class CheckedSession(Session):
         start = time.monotonic()
         timer = None
         if not self._works and self._is_in_doubt():
-            timer = asyncio.get_running_loop().call_later(self._timeout * 0.4, self._try_tls)
+            timer = asyncio.get_running_loop().call_later(self._timeout * 0.4, self._try_tls, start)
         try:
             if self._connects and not self._permitted:
                 await self._permit()
@@ -89,7 +89,7 @@ class CheckedSession(Session):
             return reading
         if _was_closed(reading) and self._is_in_doubt():
             left = start + self._timeout * 0.9 - time.monotonic()
-            await asyncio.wait([self._try_tls()], timeout=max(left, 0))
+            await asyncio.wait([self._try_tls(start)], timeout=max(left, 0))
         return self.explain(reading)
 
     def explain(self, reading: Reading) -> Reading:
@@ -129,10 +129,14 @@ class CheckedSession(Session):
             return False
         return not self.worked or not (self._in_run or self._node.connection.tls)
 
-    def _try_tls(self) -> "asyncio.Task[Handshake]":
+    def _try_tls(self, check_began: float) -> "asyncio.Task[Handshake]":
+        """A node that should speak TLS gets most of the check's time: on a busy host, a short silence proves nothing."""
         now = time.monotonic()
         if self._handshake is None or now - self._handshake_at > HANDSHAKE_INTERVAL:
-            seconds = min(HANDSHAKE_TIMEOUT, self._timeout * 0.4)
+            if self._node.connection.tls:
+                seconds = max(check_began + self._timeout * 0.8 - now, self._timeout * 0.4)
+            else:
+                seconds = min(HANDSHAKE_TIMEOUT, self._timeout * 0.4)
             self._handshake = asyncio.create_task(try_tls(self._node.host, self._node.port, seconds))
             self._handshake_at = now
         return self._handshake

@@ -63,6 +63,14 @@ async def test_a_client_certificate_is_shown_where_it_is_wanted(authority: Autho
         assert "wants a client certificate" in await ask(port, tls=True, ca=authority.ca)
 
 
+async def test_a_slow_handshake_is_not_taken_for_a_server_without_tls(
+    authority: Authority, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("engine.probes.checks.node_checks.HANDSHAKE_TIMEOUT", 0.0)
+    async with serving(page(), authority.server("127.0.0.1", wants_client=True)) as port:
+        assert "wants a client certificate" in await ask(port, tls=True, ca=authority.ca)
+
+
 @pytest.mark.parametrize("kind", ["http", "grpc", "redis"])
 @pytest.mark.parametrize("cause", ["cipher", "rejects the client certificate"])
 async def test_a_failed_handshake_names_its_cause(authority: Authority, kind: str, cause: str) -> None:
