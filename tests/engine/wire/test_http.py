@@ -143,11 +143,13 @@ async def test_the_end_of_a_silence_is_seen_although_all_connections_were_busy(
     met: list[Writer] = []
 
     async def handler(reader: Reader, writer: Writer) -> None:
-        met.append(writer)
-        if len(met) <= 2:
-            await reader.read()  # never answers
-        else:
-            await echo(reader, writer)
+        path = (await request(reader)).split()[1]
+        met.append(
+            writer
+        )  # only now: a request that is canceled before it was sent leaves its connection free
+        if len(met) > 2:
+            writer.write(answer(path))
+        await reader.read()
 
     async with serving(handler) as port:
         pool = Http("127.0.0.1", port, connections=2)

@@ -65,15 +65,28 @@ KEEPERS: dict[str, Any] = {"nats": Nats, "zookeeper": Zookeeper}
 async def recorded(
     directory: Path, name: str, what: dict[str, Any], operations: int = 80, **params: Any
 ) -> History:
-    """The history of so many operations, or a few more."""
-    if name == "lock":  # it must change hands within these operations
+    """The history of so many operations, or a few more. A lock has also changed hands by then."""
+    if name == "lock":
         params = {"work": "10ms", "lease": "1m", **params}
     spec = {"workload": {name: {**FAST, **params}}, "target": what, "directory": str(directory), "run": "r1"}
     load = read_spec(spec)
+    operate, holders = load.operate, set[int]()
+
+    async def note_holder(session: Any, process: int, call: Call, *times: Any) -> Any:
+        done = await operate(session, process, call, *times)
+        if call.f == "acquire" and done.outcome is Outcome.OK:
+            holders.add(call.value["client"])
+        return done
+
+    def has_enough() -> bool:
+        """After a stall, the calls that were due meanwhile may all find the lock busy."""
+        return load.history._count >= 2 * operations and (name != "lock" or len(holders) > 1)
+
+    load.operate = note_holder
     pulled: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
     running = asyncio.ensure_future(load.run(pulled))
     try:
-        await until_async(lambda: load.history._count >= 2 * operations or running.done())
+        await until_async(lambda: has_enough() or running.done())
         pulled.set_result("stop")
         await running
     finally:
