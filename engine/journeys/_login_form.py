@@ -37,7 +37,7 @@ class LoginForm:
 
     def is_in(self, answer: Response, asked: str, shown: str) -> bool:
         """`asked` is the path of the request, and `shown` that of the answer after all redirects."""
-        if b"assword" not in answer.body or not _PASSWORD_FIELD.search(answer.body):
+        if answer.body.find(b"assword") < 0 or not _PASSWORD_FIELD.search(answer.body):
             return False
         if not html_pages.is_page(answer):
             return False

@@ -55,7 +55,9 @@ class Expiry:
     def served(self, answers: Sequence[Response]) -> None:
         """Notes a good answer, with the redirects before it."""
         self._was_served = True
-        self._usual.update(map(self.login_page, answers))
+        for answer in answers:
+            if answer.location:
+                self._usual.add(self.login_page(answer))
 
     def is_shown_by(self, answer: Response, *, accepted: bool) -> bool:
         """`accepted` says that the request names this status as good."""

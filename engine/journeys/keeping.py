@@ -8,6 +8,7 @@ from urllib.parse import unquote
 import jmespath
 import orjson
 from jmespath.exceptions import JMESPathError
+from jmespath.visitor import TreeInterpreter
 
 from engine.journeys.content import html_pages
 from engine.wire.http_body import Response
@@ -48,9 +49,11 @@ def json_path(text: str) -> Callable[[bytes], Any]:
     except (JMESPathError, RecursionError):
         raise ValueError(f"{text!r} is not a JMESPath expression. Examples: id, data.token, [].ref") from None
 
+    interpreter = TreeInterpreter()  # `expression.search` would make a new one for each answer
+
     def search(body: bytes) -> Any:
         try:
-            return expression.search(orjson.loads(body))
+            return interpreter.visit(expression.parsed, orjson.loads(body))
         except (orjson.JSONDecodeError, JMESPathError):
             return None
 

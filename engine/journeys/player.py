@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -169,10 +170,12 @@ class Player:
         try:
             if self._setup and not user.logged_in:
                 await self.log_in(user, trail)
-            values |= {**random_ids.new(self._random_ids), **user.values, "mark": mark}
+            if self._random_ids:
+                values |= random_ids.new(self._random_ids)
+            values["mark"] = mark
             if self._wants_number:
                 values["mark_number"] = as_integer(mark)
-            values = progress.values = values | progress.values | user.values | {TRAIL: trail}
+            values = progress.values = {**values, **progress.values, **user.values, TRAIL: trail}
             if self._remembered:
                 self._played[mark] = {"mark": mark}
             may_log_in, logins = bool(self._setup), user.logins
@@ -286,8 +289,7 @@ async def _good_answer(
     sender: Sender, ask: Callable[[], Awaitable[Response]], user: User, values: dict[str, Any]
 ) -> Response:
     """Raises Failure. With `poll` it asks again after a bad answer, but not after none: that is an outage."""
-    clock, pause = asyncio.get_running_loop().time, FIRST_POLL
-    end = clock() + sender.request.poll
+    end, pause = time.monotonic() + sender.request.poll, FIRST_POLL
     while True:
         answer = await ask()
         try:
@@ -295,7 +297,7 @@ async def _good_answer(
         except Failure as failure:
             if not sender.request.poll or sender.lacks_login(answer):
                 raise
-            if (left := end - clock()) <= 0:
+            if (left := end - time.monotonic()) <= 0:
                 why = f"{failure} (polled for {units.show(sender.request.poll, 'duration')})"
                 raise Failure(reworded(str(failure), why), failure.status, failure.retry_after) from None
         else:

@@ -238,6 +238,8 @@ class Sender:
 
     def lacks_login(self, answer: Response) -> bool:
         """Whether the answer is a 401, or refuses a request that was served before: see `Expiry`."""
+        if answer.status < 300:
+            return False
         if answer.status == 401:
             return not self.accepts(401)
         return bool(self._expiry and self._expiry.is_shown_by(answer, accepted=self.accepts(answer.status)))
@@ -254,7 +256,7 @@ class Sender:
                 base = b"/" if self._link else path
                 site, path = self._resolve(site, base, link or templates.as_text(values[self._link]))
             asked = path
-            async with self._context.patience.timeout(timeout):
+            with self._context.patience.timeout(timeout):
                 answers = [answer := await self._exchange(site, method, path, body, user, values)]
                 while answer.status in REDIRECTS and answer.location and self._follows:
                     if self.lacks_login(answer):  # the login page itself would answer 200

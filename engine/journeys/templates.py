@@ -183,12 +183,14 @@ def verbatim(value: Any) -> bytes:
 
 
 def in_url(value: Any) -> bytes:
-    return quote(verbatim(value), safe="").encode()
+    data = verbatim(value)
+    return data if data.isalnum() else quote(data, safe="").encode()
 
 
 def in_header(value: Any) -> bytes:
     """A line break would begin another header."""
-    return verbatim(_CONTROL.sub(lambda found: quote(found[0]), as_text(value).strip()))
+    text = as_text(value).strip()
+    return verbatim(text if text.isprintable() else _CONTROL.sub(lambda found: quote(found[0]), text))
 
 
 def in_json_text(value: Any) -> bytes:
@@ -243,6 +245,8 @@ class Template:
         self._slots: list[tuple[str, Escape]] = []
 
     def render(self, values: Values) -> bytes:
+        if not self._slots:
+            return self._format % ()
         return self._format % tuple([escape(values[name]) for name, escape in self._slots])
 
     def add_bytes(self, data: bytes) -> None:

@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import takewhile
 from typing import cast
 
 from engine.runtime.clock import NS, now_ns
@@ -170,7 +171,7 @@ class Http(Closing):
     has_kept: bool = field(default=False, init=False)  # the server has answered twice on one connection
     reuses: bool = field(default=True, init=False)  # until the server has closed a connection unannounced
     _idle: list[_Connection] = field(default_factory=list, init=False)
-    _busy: set[_Connection] = field(default_factory=set, init=False)
+    _busy: dict[_Connection, _Exchange] = field(default_factory=dict, init=False)  # the oldest first
     _opening: "dict[asyncio.Task[tuple[asyncio.Transport, _Connection]], None]" = field(
         default_factory=dict, init=False
     )
@@ -253,7 +254,7 @@ class Http(Closing):
         return NotConnected("no connection in time")
 
     def _send(self, connection: _Connection, exchange: _Exchange) -> None:
-        self._busy.add(connection)
+        self._busy[connection] = exchange
         connection.send(exchange)
 
     def _pump(self) -> None:
@@ -291,7 +292,7 @@ class Http(Closing):
 
     def free(self, connection: _Connection) -> None:
         """Gives a connection that has become free to the oldest waiting request."""
-        self._busy.discard(connection)
+        self._busy.pop(connection, None)
         if self._closed and connection.transport:
             connection.transport.abort()
         elif waiting := self._next():
@@ -307,15 +308,14 @@ class Http(Closing):
     def lost(self, connection: _Connection) -> None:
         if not self.has_kept and connection in self._idle and now_ns() < connection.answered_ns + EARLY_NS:
             self._stop_reuse()
-        self._busy.discard(connection)
+        self._busy.pop(connection, None)
         self.forget(connection)
         self._pump()
 
     def _drop_stale(self) -> None:
         limit = now_ns() - (STALE_NS if len(self._busy) < self.connections else FULL_STALE_NS)
-        for connection in list(self._busy):
-            exchange = connection.exchange
-            if exchange and exchange.done.done() and exchange.sent_ns < limit and connection.transport:
+        for connection, exchange in list(takewhile(lambda busy: busy[1].sent_ns < limit, self._busy.items())):
+            if connection.exchange and exchange.done.done() and connection.transport:
                 connection.transport.abort()
 
     async def close(self) -> None:

@@ -14,6 +14,7 @@ CLOSED = CLOSED_EARLY
 _STATUS = re.compile(rb"HTTP/(1\.[01]|[23](?:\.0)?) +([1-9]\d\d)(?!\d)", re.IGNORECASE)
 _END_OF_HEAD = re.compile(rb"\n\r?\n")
 _FOLD = re.compile(rb"\r?\n[ \t]+")
+_INDENT = re.compile(rb"\n[ \t]")
 _LENGTH = re.compile(rb"\+?0*(\d{1,19})")
 _CHUNK_SIZE = re.compile(rb"[0-9A-Fa-f]{1,16}(?![0-9A-Fa-f])")
 _READ = frozenset(
@@ -120,7 +121,7 @@ class Reader:
     def _headers(self, head: bytes) -> dict[bytes, list[bytes]]:
         if 0 in head:
             raise _unreadable("a header contains a null byte")
-        if b"\n " in head or b"\n\t" in head:
+        if _INDENT.search(head):
             head = _FOLD.sub(b" ", head)
         headers: dict[bytes, list[bytes]] = {}
         for line in head.split(b"\n")[1:]:

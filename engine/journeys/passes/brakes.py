@@ -24,10 +24,11 @@ class Brakes:
 
     def at(self, origin: Origin, timeout: float) -> Brake:
         """Requests with another timeout, such as those of data checks, get another brake."""
-        if (origin, timeout) not in self._brakes:
+        brake = self._brakes.get((origin, timeout))
+        if brake is None:
             server = self._servers[origin.usual]
-            self._brakes[origin, timeout] = Brake(timeout, self._share, self._on_blind_spot, server)
-        return self._brakes[origin, timeout]
+            brake = self._brakes[origin, timeout] = Brake(timeout, self._share, self._on_blind_spot, server)
+        return brake
 
     def ease(self) -> None:
         for brake in self._brakes.values():

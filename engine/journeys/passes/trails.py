@@ -2,7 +2,7 @@
 
 import hashlib
 import html
-import os
+import random
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -43,7 +43,7 @@ class Trail:
 
     def traceparent(self) -> bytes:
         """The header of W3C Trace Context, with a new span id and the flag `sampled`."""
-        return f"traceparent: 00-{self.trace_id}-{os.urandom(8).hex()}-01\r\n".encode()
+        return b"traceparent: 00-%b-%016x-01\r\n" % (self.trace_id.encode(), random.getrandbits(64))
 
     def end_at(self, login: "Trail") -> None:
         """Takes the request of a login that failed, which several passes may have waited for."""

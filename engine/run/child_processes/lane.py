@@ -4,14 +4,14 @@ Only at a silent node are checks held back. One that is still held back at its t
 """
 
 import asyncio
-from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from engine.probes import Reading, Session, too_late
 from engine.records.samples import Status
 from engine.runtime.clock import NS, now_ns
 from engine.runtime.crash import log_defect
+from engine.runtime.deadlines import Deadlines, Timed
 from engine.wire.silence import Brake
 
 
@@ -24,11 +24,8 @@ class Sink(Protocol):
 
 
 @dataclass(eq=False, slots=True)
-class _Check:
-    lane: "Lane"
-    scheduled: int
-    task: "asyncio.Task[Reading] | None" = None
-    expired: bool = False
+class _Check(Timed):
+    lane: "Lane" = field(kw_only=True)
     is_held_back: bool = True
 
     def finished(self, task: "asyncio.Task[Reading]") -> None:
@@ -39,14 +36,14 @@ class _Check:
             return
         latency = now_ns() - self.scheduled
         if task.cancelled():
-            reading = lane.deadlines.late
+            reading = lane.late
         elif error := task.exception():
             reading = Reading(False, log_defect("the probe itself", error))
         else:
             reading = task.result()
         if latency > lane.deadlines.timeout_ns and not (self.expired and reading.why is Status.OVERLOAD):
-            reading = lane.deadlines.late
-        if reading is lane.deadlines.late:
+            reading = lane.late
+        if reading is lane.late:
             reading = lane.session.explain(reading)
             if self.is_held_back and reading.why is Status.TIMEOUT:
                 reading = reading._replace(why=Status.OVERLOAD)
@@ -55,37 +52,6 @@ class _Check:
         else:
             lane.writer.add(self.scheduled, latency, lane.probe, lane.node, reading.why, reading.error)
         lane.answered = True
-
-
-class Deadlines:
-    """Cancels the checks of any number of lanes that take longer than `timeout`, all by one timer."""
-
-    def __init__(self, timeout: float) -> None:
-        self.timeout_ns = round(timeout * NS)
-        self.late = too_late(timeout)
-        # the oldest first; those that ended are dropped at the next deadline
-        self._checks: deque[_Check] = deque()
-        self._loop = asyncio.get_running_loop()
-
-    def add(self, check: _Check) -> None:
-        self._checks.append(check)
-        if len(self._checks) == 1:
-            self._arm()
-
-    def _arm(self) -> None:
-        wait = (self._checks[0].scheduled + self.timeout_ns - now_ns()) / NS
-        self._loop.call_later(max(wait, 0.001), self._expire)
-
-    def _expire(self) -> None:
-        limit = now_ns() - self.timeout_ns
-        checks = self._checks
-        while checks and (checks[0].task is None or checks[0].scheduled <= limit):
-            check = checks.popleft()
-            if check.task:
-                check.expired = True
-                check.task.cancel()
-        if checks:
-            self._arm()
 
 
 class Lane:
@@ -106,6 +72,7 @@ class Lane:
         self.probe = probe
         self.node = node
         self.deadlines = deadlines
+        self.late = too_late(deadlines.timeout)
         self.open: dict[_Check, None] = {}  # the oldest first
         self.answered = False
         self.blind_until = 0  # checks that were due earlier are left out; monotonic ns
@@ -124,7 +91,7 @@ class Lane:
         task.add_done_callback(self._closing.discard)
 
     def fire(self, scheduled: int) -> None:
-        check = _Check(self, scheduled)
+        check = _Check(scheduled, lane=self)
         check.task = task = self._loop.create_task(self._look(check))
         task.add_done_callback(check.finished)
         self.open[check] = None

@@ -28,7 +28,7 @@ from engine.probes.checks import node_checks
 from engine.records.samples import AT_ENTRY, SAMPLED_FILE, Writer
 from engine.run.child_processes import untested_checks
 from engine.run.child_processes.check_brakes import brake_for
-from engine.run.child_processes.lane import Deadlines, Lane, Sink
+from engine.run.child_processes.lane import Lane, Sink
 from engine.run.child_processes.observer_specs import ProberSpec
 from engine.run.child_processes.parent_pipe import ParentPipe, say
 from engine.run.child_processes.ticker import LEAD_IN_NS, Ticker
@@ -37,6 +37,7 @@ from engine.run.watchers.balance_watch import BalanceWatch
 from engine.run.watchers.leader_watch import LeaderWatch
 from engine.runtime import in_run
 from engine.runtime.clock import NS, hurry, now_ns
+from engine.runtime.deadlines import Deadlines
 from engine.runtime.garbage import keep_pauses_short
 from engine.target import Node, Target, TargetDocument, identity
 from engine.target.clients import refuse_forbidden

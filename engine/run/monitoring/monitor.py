@@ -17,9 +17,10 @@ from engine.probes import ODD_ANSWER, Leads, Probe, Reading, Session, View
 from engine.probes.checks import node_checks
 from engine.records.samples import Status
 from engine.run.child_processes.check_brakes import brake_for
-from engine.run.child_processes.lane import Deadlines, Lane
+from engine.run.child_processes.lane import Lane
 from engine.run.monitoring._node_roles import Roles
 from engine.runtime.clock import NS, now_ns
+from engine.runtime.deadlines import Deadlines
 from engine.target import Node, Target
 from engine.wire import WireError, diagnosis
 from engine.wire.http import is_canceled

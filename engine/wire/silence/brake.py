@@ -78,13 +78,15 @@ class Brake:
         self._latest = Turn(now, 2 * distance > self.timeout * NS, latest if latest.release else None)
         return self._latest
 
-    async def send(
+    def send(
         self, turn: Turn, request: Coroutine[Any, Any, T], was_sent: Callable[[T], bool] = lambda _: True
-    ) -> T:
+    ) -> Coroutine[Any, Any, T]:
         """Returns the result of the request. `was_sent` is false for a result that stands for `Overload`."""
-        if not turn.stays_open:
-            return await self._watch(turn, request, was_sent)
-        task = asyncio.create_task(self._watch(turn, request, was_sent))
+        watched = self._watch(turn, request, was_sent)
+        return self._keep_open(turn, watched) if turn.stays_open else watched
+
+    async def _keep_open(self, turn: Turn, request: Coroutine[Any, Any, T]) -> T:
+        task = asyncio.create_task(request)
         task.add_done_callback(
             lambda _: task.cancelled() or task.exception()
         )  # else asyncio logs a late error

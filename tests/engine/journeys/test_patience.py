@@ -12,7 +12,7 @@ async def test_a_late_request_runs_to_its_end_and_still_counts_as_late() -> None
     patience.switch(on=True)
 
     async def request() -> None:
-        async with patience.timeout(0.001):
+        with patience.timeout(0.001):
             await asyncio.sleep(0.02)  # the late answer
             ended.append(True)
 
@@ -25,7 +25,7 @@ async def test_the_end_of_patience_ends_only_late_requests() -> None:
     patience, answer = Patience(), asyncio.Event()
 
     async def request(timeout: float) -> None:
-        async with patience.timeout(timeout):
+        with patience.timeout(timeout):
             await answer.wait()
 
     patience.switch(on=True)
