@@ -168,9 +168,7 @@ class Prober:
         ready, woke = False, now_ns()
         while not ending.done():
             await asyncio.wait([ending], timeout=min(FLUSH_INTERVAL, self.max_stall / 4))
-            slept_since, woke = woke, now_ns()
-            if woke - slept_since > self.max_stall * NS:
-                self._leave_out(slept_since, woke)
+            woke = self._leave_out_stall(woke)
             self.writer.flush(self._all_answered_before())
             self._note_sampled()
             if not ready and all(lane.answered for lane in self.lanes):
@@ -180,6 +178,7 @@ class Prober:
             ticker.stop()
         while ending.result() == "stop" and any(lane.oldest_open() is not None for lane in self.lanes):
             await asyncio.sleep(0.005)
+            woke = self._leave_out_stall(woke)
         self.writer.close()
         self._sink.close()
         self._stalls.close()
@@ -200,12 +199,15 @@ class Prober:
         open_since = [due for lane in self.lanes if (due := lane.oldest_open()) is not None]
         return min([*open_since, *(ticker.next for ticker in self.tickers)])
 
-    def _leave_out(self, since: int, until: int) -> None:
-        """Forgets the checks that were open while this process did not run, and writes down when that was."""
-        self.writer.forget(since)
-        for lane in self.lanes:
-            lane.blind_until = until
-        self._stalls.write(orjson.dumps({"from": since, "to": until}) + b"\n")
+    def _leave_out_stall(self, since: int) -> int:
+        """Returns the time. If this process has not run `since` then, it forgets the open checks and records the stall."""
+        until = now_ns()
+        if until - since > self.max_stall * NS:
+            self.writer.forget(since)
+            for lane in self.lanes:
+                lane.blind_until = until
+            self._stalls.write(orjson.dumps({"from": since, "to": until}) + b"\n")
+        return until
 
 
 @dataclass(frozen=True)

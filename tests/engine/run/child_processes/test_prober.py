@@ -6,6 +6,8 @@ import math
 import os
 import signal
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -18,7 +20,7 @@ from engine.records.samples import Status, load, strings
 from engine.run.child_processes import prober as prober_module
 from engine.run.child_processes.prober import JITTER, Prober
 from engine.runtime.clock import NS, now_ns
-from tests.support.harness.deadline import until
+from tests.support.harness.deadline import until, until_async
 from tests.support.runs.run_processes import Child, child, target
 from tests.support.servers.tcp_server import answer, request, serving
 
@@ -47,14 +49,24 @@ def check_distances(samples: Any, every: int) -> None:
     assert len(set(distances)) > len(distances) / 2
 
 
-async def probe_for(seconds: float, directory: Path, what: dict[str, Any], **probe: Any) -> Any:
+@asynccontextmanager
+async def probing(
+    directory: Path, what: dict[str, Any], max_stall: float, **probe: Any
+) -> AsyncIterator[Prober]:
     ending: asyncio.Future[str] = asyncio.get_running_loop().create_future()
     prober = Prober(spec(directory, what, **probe))
-    prober.max_stall = math.inf  # the tests count checks, also on a busy machine
+    prober.max_stall = max_stall
     running = asyncio.create_task(prober.run(ending))
-    await asyncio.sleep(seconds)
-    ending.set_result("stop")
-    await running
+    try:
+        yield prober
+    finally:
+        ending.set_result("stop")
+        await running
+
+
+async def probe_for(seconds: float, directory: Path, what: dict[str, Any], **probe: Any) -> Any:
+    async with probing(directory, what, math.inf, **probe):  # the tests count checks, also on a busy machine
+        await asyncio.sleep(seconds)
     return load(directory / "samples.bin")
 
 
@@ -104,13 +116,36 @@ async def test_no_answer_in_time_is_a_timeout_at_the_time_out(
     async def handler(reader: Reader, writer: Writer) -> None:
         await reader.read()
 
-    async with serving(handler) as port:
-        # With a shorter timeout, a busy host lets checks expire before they are sent.
-        samples = await probe_for(3.5, tmp_path, target("http", f"127.0.0.1:{port}"), every=0.5, timeout=2.0)
+    # As in a run, the prober leaves out the checks that a busy host kept it from sending or ending in time.
+    async with (
+        serving(handler) as port,
+        probing(tmp_path, target("http", f"127.0.0.1:{port}"), 0.5, every=0.2, timeout=2.0),
+    ):
+        await until_async(lambda: len(load(tmp_path / "samples.bin")) >= 7)
+    samples = load(tmp_path / "samples.bin")
     assert set(samples["status"]) == {Status.TIMEOUT}
     assert samples["latency"].min() >= 2.0 * NS
     assert np.median(samples["latency"]) < 2.9 * NS
     assert strings(tmp_path / "strings.jsonl")[samples["error"][0]] == "no answer within 2 s"
+
+
+async def test_a_stall_after_the_stop_is_no_timeout_of_the_node(tmp_path: Path) -> None:
+    stalled_at = []
+
+    def stall() -> None:
+        stalled_at.append(now_ns())
+        time.sleep(0.3)
+
+    async def handler(reader: Reader, writer: Writer) -> None:
+        await reader.read()
+
+    async with serving(handler) as port:
+        async with probing(tmp_path, target("http", f"127.0.0.1:{port}"), 0.2, timeout=0.3) as prober:
+            await until_async(lambda: prober.lanes[0].open)
+            asyncio.get_running_loop().call_later(0.05, stall)
+        await until_async(lambda: stalled_at)
+    samples = load(tmp_path / "samples.bin")
+    assert not (samples["scheduled"] + samples["latency"] > stalled_at[0]).any()
 
 
 async def test_a_refused_connection_says_so(tmp_path: Path) -> None:
