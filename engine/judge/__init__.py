@@ -8,7 +8,6 @@ from pathlib import Path
 from engine.alerts import NO_ALERT
 from engine.formats import text
 from engine.formats.json_object import Json
-from engine.history import in_run
 from engine.judge import _open_work, _team_alerts, load_command, result, users
 from engine.judge._measurements import measurements
 from engine.judge.availability import probe_recovery, untested, workload_recovery
@@ -99,7 +98,7 @@ def _analyze(
     """
     # Measure the recovery of each probe and journey.
     instruments = run.instruments
-    recoveries = {state.name: probe_recovery.recoveries(run, state) for state in instruments}
+    recoveries = probe_recovery.recoveries(run)
     faults = tuple(
         ended_by_restart.marked(
             run, traffic(fault, run.flows_of(fault.service), run.ns), collected.get("exits", ())
@@ -392,10 +391,9 @@ def _check_history(run: Recording) -> tuple[list[Judgement], result.Operations |
     if run.experiment.workload is None:
         return [], None
     name, _ = run.experiment.workload
-    path = in_run(run.directory)
-    if path is None or run.zero is None:
+    if run.zero is None or run.history is None:
         return [Judgement(name, Verdict.UNKNOWN, "the workload never began", "", "unknown")], None
-    checks, operations = checked(run.experiment, path, run.at, run.zero)
+    checks, operations = checked(run.experiment, run.history, run.at, run.zero)
     checks = [_locks.with_evidence(run, check) for check in checks]
     if nodes := power_result.restored(run.faults):  # older files would explain any loss or wrong read
         checks = [

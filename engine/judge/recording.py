@@ -117,7 +117,8 @@ class Recording:
 
     @cached_property
     def faults(self) -> list[Fault]:
-        return [fault_ends.added(fault, self.events, self.target.name) for fault in faults_of(self.events)]
+        events = [event for event in self.events if event.kind in ("fault", "note")]
+        return [fault_ends.added(fault, events, self.target.name) for fault in faults_of(events)]
 
     def faults_on(self, service: str = "") -> list[Fault]:
         """Returns the faults on the nodes of one watched service, or else of the target."""

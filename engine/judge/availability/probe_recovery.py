@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache, partial
 from itertools import product
 
 from engine.experiment import SteadyState
@@ -31,21 +32,27 @@ MIN_CHECKS = 5
 MIN_SLOW = 4.9  # seconds: in a fault of less than 5 s, a circuit breaker may have no time to open
 
 
-def recoveries(run: Recording, state: Instrument) -> list[Recovery]:
-    """How the probe of `state` saw the service take each fault."""
-    unsettled = _unsettled_until(run, state) if isinstance(state, JourneyState) else ()
+def recoveries(run: Recording) -> dict[str, list[Recovery]]:
+    """Returns how each probe and journey saw its service take each fault, by its name."""
+    of_probes = {state.name: _seen_by(run, state) for state in run.experiment.steady_state}
+    return of_probes | {
+        state.name: _seen_by(run, state, _unsettled_until(run, state, of_probes)) for state in run.journeys
+    }
+
+
+def _seen_by(run: Recording, state: Instrument, unsettled: Sequence[int] = ()) -> list[Recovery]:
     measured = _recoveries(run, run.readings[state.name], state.tolerance, unsettled)
     spots = read_blind_spots(run.directory, state.name)
     timeout = state.timeout if isinstance(state, SteadyState) else state.journey.timeout
     return [recovery.with_blind_spots(taken, spots, int(timeout * NS)) for taken in measured]
 
 
-def _unsettled_until(run: Recording, journey: JourneyState) -> list[int]:
+def _unsettled_until(run: Recording, journey: JourneyState, of_probes: Recoveries) -> list[int]:
     """Returns for each fault until when the journey's service had not got over it, by the checks of that service.
 
     Checks that were steady for a moment don't count if the run then waited in vain for all to be steady together.
     """
-    probes = [recoveries(run, p) for p in run.experiment.steady_state if p.service == journey.service]
+    probes = [of_probes[p.name] for p in run.experiment.steady_state if p.service == journey.service]
     times = []
     for i, (injected, healed) in enumerate(run.windows):
         following = min((start for start, _ in run.windows if start >= (healed or run.end)), default=run.end)
@@ -60,12 +67,11 @@ def _recoveries(
     run: Recording, readings: Readings, tolerance: Tolerance, unsettled: Sequence[int] = ()
 ) -> list[Recovery]:
     measured, unsettled = [], unsettled or [0] * len(run.windows)
+    steadiness = lru_cache(maxsize=1)(partial(recovery.Steadiness, readings, tolerance))
     for window, stable, unsettled_until in zip(run.windows, run.stable_times, unsettled, strict=True):
-        taken = recovery.measure_recovery(
-            readings, tolerance, *window, stable, unsettled_until, run.last_demotion
-        )
+        taken = recovery.measure_recovery(steadiness(stable), *window, unsettled_until, run.last_demotion)
         taken = recovery.after_last_rollback(taken, window, run.windows)
-        measured.append(_without_own_wait(run, taken, window[0], in_time(readings, tolerance)))
+        measured.append(_without_own_wait(run, taken, window[0], steadiness(stable).judged))
     return measured
 
 

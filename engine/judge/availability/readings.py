@@ -39,11 +39,13 @@ class Readings(NamedTuple):
 
     def where(self, chosen: Flags) -> "Readings":
         """The chosen readings with their answers."""
-        answers = self.answers
+        answers, scheduled = self.answers, self.scheduled[chosen]
         if answers is not None:
-            kept = chosen[np.searchsorted(self.scheduled, answers.scheduled)]
-            answers = Answers(answers.scheduled[kept], answers.latency[kept])
-        return Readings(self.scheduled[chosen], self.completed[chosen], self.good[chosen], answers)
+            bounds = (scheduled[0], scheduled[-1] + 1) if len(scheduled) else (0, 0)
+            near = slice(*np.searchsorted(answers.scheduled, bounds))
+            kept = chosen[np.searchsorted(self.scheduled, answers.scheduled[near])]
+            answers = Answers(answers.scheduled[near][kept], answers.latency[near][kept])
+        return Readings(scheduled, self.completed[chosen], self.good[chosen], answers)
 
 
 def readings(samples: Samples, probe: int = 0, mode: str = "any") -> Readings:
@@ -85,17 +87,25 @@ def timed_out(samples: Samples, probe: int = 0, mode: str = "any", timeout: floa
 
     A connection that failed only after `timeout` seconds was neither refused nor reset: it never came about.
     """
-    joined, own = readings(samples, probe, mode), deciding(samples, probe, mode)
+    own = deciding(samples, probe, mode)
     never_connected = (own["status"] == Status.CONNECTION) & (own["latency"] / 1e9 >= timeout)
     late = own[np.isin(own["status"], (Status.TIMEOUT, Status.OVERLOAD)) | never_connected]
+    if not len(late):
+        return np.zeros(0, np.int64)
+    joined = readings(samples, probe, mode)
     row = np.searchsorted(joined.scheduled, late["scheduled"])
     settles = ~joined.good[row] & (joined.completed[row] == late["scheduled"] + late["latency"])
     return np.unique(joined.scheduled[row[settles]])
 
 
+def sort_by_time(samples: Samples) -> Samples:
+    """Returns a sorted copy. `np.sort` takes many times as long, since it compares whole records."""
+    return samples[np.lexsort((samples["latency"], samples["scheduled"]))]
+
+
 def of_node(samples: Samples, node: int, probe: int = 0) -> Readings:
     """The readings of one node alone; a standby that leaves the request to another node is good."""
-    samples = np.sort(samples[(samples["probe"] == probe) & (samples["node"] == node)], order="scheduled")
+    samples = sort_by_time(samples[(samples["probe"] == probe) & (samples["node"] == node)])
     good = np.isin(samples["status"], (Status.OK, Status.STANDBY))
     return Readings(samples["scheduled"], samples["scheduled"] + samples["latency"], good)
 

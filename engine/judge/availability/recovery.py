@@ -173,31 +173,33 @@ def _interval(scheduled: Times) -> int:
     return int(np.median(np.diff(scheduled))) if len(scheduled) > 1 else 0
 
 
+class Steadiness:
+    """Holds what the readings show under a tolerance that must hold for `stable` ns. It is the same for all faults."""
+
+    def __init__(self, readings: Readings, tolerance: Tolerance, stable: int) -> None:
+        self.judged = in_time(readings, tolerance)
+        self.steady = steady_from(readings, tolerance, stable)
+        self.slow = _slow(readings, tolerance)
+        self.interval = _interval(readings.scheduled)
+
+
 def measure_recovery(
-    readings: Readings,
-    tolerance: Tolerance,
-    injected: int,
-    healed: int | None,
-    stable: int,
-    unsettled_until: int = 0,
-    demoted: int = 0,
+    steadiness: Steadiness, injected: int, healed: int | None, unsettled_until: int = 0, demoted: int = 0
 ) -> Recovery:
     """How the service took a fault injected at `injected` and rolled back at `healed` (None: never).
 
     Before `unsettled_until`, other checks show that the service has not got over the fault. So a relapse counts.
     Failures also count if they begin only when the former leader is `demoted`, long after the rollback.
     """
-    judged = in_time(readings, tolerance)
+    judged, steady, uncertainty = steadiness.judged, steadiness.steady, steadiness.interval
     scheduled, completed = judged.scheduled, judged.completed
-    steady = steady_from(readings, tolerance, stable)
     if healed is not None and (relapse := _last_relapse(judged, healed, unsettled_until)):
-        steady &= (completed < healed) | (scheduled > relapse)
+        steady = steady & ((completed < healed) | (scheduled > relapse))
     settled = steady & (scheduled >= healed) if healed is not None else np.zeros(len(steady), bool)
     if (settled & (scheduled >= demoted)).any():
         settled &= scheduled >= demoted
     over = int(scheduled[settled.argmax()]) if settled.any() else None
-    uncertainty = _interval(scheduled)
-    out_of_tolerance = ~judged.good | (~steady & _slow(readings, tolerance))
+    out_of_tolerance = ~judged.good | (~steady & steadiness.slow)
     bad = np.flatnonzero(_between(scheduled, injected, over) & out_of_tolerance)
     if not len(bad):
         return Recovery(
@@ -303,10 +305,10 @@ def resumed(traffic: Readings, injected: int, healing: int) -> Resumed:
     a TCP connection goes on at its sender's next retransmission, later than the rule is gone.
     """
     scheduled, completed, good, _ = traffic
-    first = np.flatnonzero(good & (completed >= healing))
-    at = first[np.argmin(completed[first])] if len(first) else None
     if not _stopped(traffic, injected, healing):
         return Resumed(False, None, 0)
+    first = np.flatnonzero(good & (completed >= healing))
+    at = first[np.argmin(completed[first])] if len(first) else None
     if at is None:
         return Resumed(True, None, 0)
     end = int(completed[at])
@@ -318,9 +320,13 @@ def resumed(traffic: Readings, injected: int, healing: int) -> Resumed:
 def _stopped(traffic: Readings, injected: int, healing: int) -> bool:
     """Whether a request sent since the last good answer before `healing` failed, or waits longer than usual."""
     scheduled, completed, good, _ = traffic
+    last = completed[good & (completed < healing)].max(initial=injected)
+    waiting = (scheduled >= last) & (scheduled < healing)
+    if not waiting.any():
+        return False
+    if not good[waiting].all():
+        return True
     latency = completed - scheduled
     usual = latency[good & (scheduled < injected)]
     slow = max(2 * int(np.percentile(usual, 99)) if len(usual) else 0, _interval(scheduled))
-    last = completed[good & (completed < healing)].max(initial=injected)
-    waiting = (scheduled >= last) & (scheduled < healing)
-    return bool(np.any(waiting & (~good | (latency > slow))))
+    return bool((latency[waiting] > slow).any())

@@ -2,14 +2,13 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
 from engine.checkers import REGISTRY as CHECKERS
 from engine.checkers import Checker
 from engine.experiment import Expect, Experiment
 from engine.formats.json_object import Json
-from engine.history import History, read
+from engine.history import History
 from engine.judge.histories.story import stories
 from engine.judge.histories.unread import require_read
 from engine.judge.result import Operations
@@ -30,12 +29,11 @@ class _MeasuresStaleness(Protocol):
 
 
 def checked(
-    experiment: Experiment, path: Path, at: Callable[[int], float], zero: int | None
+    experiment: Experiment, history: History, at: Callable[[int], float], zero: int | None
 ) -> tuple[list[Judgement], Operations]:
     """One judgement for each checker of the workload; `at` puts monotonic ns on the run's clock, which begins at `zero`."""
     assert experiment.workload
     _, workload = experiment.workload
-    history = read(path)
     judgements = []
     for name in workload.checkers:
         judgement = _checked(name, workload, experiment.expect, history)

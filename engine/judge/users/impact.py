@@ -127,7 +127,7 @@ def _slow_periods(readings: Readings, periods: Sequence[Period], limit: float) -
 def _end_of_backlog(readings: Readings, end: int, limit: float) -> int:
     """Extends `end` for as long as the next slow request begins before the last one is answered."""
     scheduled, latency = readings.good_answers()
-    slow = latency > limit
+    slow = (latency > limit) & (scheduled + latency > end)
     for sent, took in sorted(zip(scheduled[slow].tolist(), latency[slow].tolist(), strict=True)):
         if sent <= end:
             end = max(end, sent + took)

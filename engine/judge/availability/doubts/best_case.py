@@ -15,7 +15,7 @@ import numpy as np
 from engine.faults import REGISTRY as FAULTS
 from engine.formats.json_object import Json
 from engine.judge.availability.during_faults import Period, period_of
-from engine.judge.availability.readings import Flags, Integers, Readings, readings
+from engine.judge.availability.readings import Flags, Integers, Readings, readings, sort_by_time
 from engine.judge.availability.workload_flow import MIN_PAUSE
 from engine.judge.recording import Recording
 from engine.judge.users.impact import merged
@@ -119,13 +119,13 @@ class BestCase(Assumed):
         return certain
 
     def _assumed(self, checks: Samples, every: float) -> Samples:
-        checks = np.sort(checks, order="scheduled")
+        checks = sort_by_time(checks)
         due, ended = checks["scheduled"], checks["scheduled"] + checks["latency"]
         answered, unanswered = np.isin(checks["status"], ANSWERED), np.isin(checks["status"], UNANSWERED)
         before = checks[answered & (ended < self.first_injection)]
         if not len(before):
             return checks
-        usual = np.sort(before, order="latency")[len(before) // 2]
+        usual = before[np.argsort(before["latency"], kind="stable")[len(before) // 2]]
         gaps = [(self.ns(gap.from_), self.ns(gap.to)) for gap in self.gaps]
         is_late = checks["latency"] > self._late_above(before["latency"])
         by_host = _overlap(due, ended, _periods(self.overloads)) > 0
@@ -139,7 +139,7 @@ class BestCase(Assumed):
         succeeded = np.full(next_succeeded.sum(), usual)
         succeeded["scheduled"] = times[next_succeeded]
         kept = checks[~np.isin(due, succeeded["scheduled"])]
-        return np.sort(np.concatenate((kept, succeeded)), order="scheduled")
+        return sort_by_time(np.concatenate((kept, succeeded)))
 
     def _late_above(self, baseline: Integers) -> float:
         """After a quiet baseline, it is unknown how slow the overload alone makes an answer."""

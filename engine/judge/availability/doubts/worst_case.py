@@ -7,6 +7,7 @@ import numpy as np
 
 from engine.judge.availability.doubts.best_case import ANSWERED, Assumed, missing_checks
 from engine.judge.availability.during_faults import period_of
+from engine.judge.availability.readings import sort_by_time
 from engine.records.samples import Samples, Status
 from engine.runtime.clock import NS
 
@@ -35,7 +36,7 @@ class WorstCase(Assumed):
     def _assumed(self, checks: Samples, every: float) -> Samples:
         if not len(checks):
             return checks
-        checks = np.sort(checks, order="scheduled")
+        checks = sort_by_time(checks)
         times = missing_checks(checks["scheduled"], self.long_gaps, round(every * NS))
         added = checks[np.maximum(np.searchsorted(checks["scheduled"], times) - 1, 0)]
         is_suspect = ~np.isin(added["status"], ANSWERED)
@@ -44,4 +45,4 @@ class WorstCase(Assumed):
             until = max([end, *(to for since, to in self.long_gaps if since < end)])
             is_suspect |= (times >= start) & (times < until)
         added["scheduled"], added["status"] = times, Status.CONNECTION
-        return np.sort(np.concatenate((checks, added[is_suspect])), order="scheduled")
+        return sort_by_time(np.concatenate((checks, added[is_suspect])))

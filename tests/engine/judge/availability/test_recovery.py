@@ -6,6 +6,7 @@ import pytest
 from engine.experiment.tolerance import Tolerance, comparison
 from engine.judge.availability.readings import Readings
 from engine.judge.availability.recovery import (
+    Steadiness,
     after_last_rollback,
     availability,
     measure_recovery,
@@ -44,7 +45,7 @@ def test_a_timeout_is_no_slow_answer() -> None:
     readings = made("..xx......x.........")
     readings.completed[10] = 2000 * MS
     lenient = Tolerance((comparison("availability", ">= 50%"), comparison("max", "<= 50ms")))
-    found = measure_recovery(readings, lenient, 150 * MS, 450 * MS, 1000 * MS)
+    found = measure_recovery(Steadiness(readings, lenient, 1000 * MS), 150 * MS, 450 * MS)
     assert (found.from_injected, found.over) == ((400 + 1 - 150) * MS, 500 * MS)
 
 
@@ -54,7 +55,7 @@ def test_no_readings_have_no_outage() -> None:
 
 
 def test_time_to_detect_and_recover_count_from_the_injection() -> None:
-    found = measure_recovery(made("....xxx..........."), STEADY, 350 * MS, 900 * MS, 500 * MS)
+    found = measure_recovery(Steadiness(made("....xxx..........."), STEADY, 500 * MS), 350 * MS, 900 * MS)
     assert found.detect == 70 * MS  # scheduled at 400, failed at 420
     assert found.from_injected == 351 * MS
     assert found.from_healed == 0
@@ -64,30 +65,32 @@ def test_time_to_detect_and_recover_count_from_the_injection() -> None:
 def test_a_recovery_ends_with_its_outage_where_a_backlog_answers_a_later_request_first() -> None:
     readings = made("..xxx" + "." * 20)
     readings.completed[5:8] = 1500 * MS
-    found = measure_recovery(readings, STEADY, 150 * MS, 350 * MS, 1000 * MS)
+    found = measure_recovery(Steadiness(readings, STEADY, 1000 * MS), 150 * MS, 350 * MS)
     assert found.back == outages(readings)[0].end_ns == 801 * MS
     assert (found.from_injected, found.from_healed) == (651 * MS, 451 * MS)
 
 
 def test_a_relapse_starts_the_recovery_anew() -> None:
-    found = measure_recovery(made("..xx.." + "x" + "..........."), STEADY, 150 * MS, 350 * MS, 500 * MS)
+    found = measure_recovery(
+        Steadiness(made("..xx.." + "x" + "..........."), STEADY, 500 * MS), 150 * MS, 350 * MS
+    )
     assert found.from_injected == (700 + 1 - 150) * MS
     assert found.from_healed == (700 + 1 - 350) * MS
 
 
 def test_what_was_not_seen_steady_did_not_recover() -> None:
-    found = measure_recovery(made("..xx..."), STEADY, 150 * MS, 350 * MS, 500 * MS)
+    found = measure_recovery(Steadiness(made("..xx..."), STEADY, 500 * MS), 150 * MS, 350 * MS)
     assert found.broken
     assert (found.detect, found.from_injected) == (70 * MS, None)
 
 
 def test_what_never_broke_has_nothing_to_recover_from() -> None:
-    found = measure_recovery(made("........."), STEADY, 150 * MS, 350 * MS, 300 * MS)
+    found = measure_recovery(Steadiness(made("........."), STEADY, 300 * MS), 150 * MS, 350 * MS)
     assert (found.broken, found.detect, found.from_injected) == (False, None, None)
 
 
 def test_what_fails_after_the_service_was_steady_again_is_not_the_work_of_the_fault() -> None:
-    found = measure_recovery(made("..........xxx......"), STEADY, 150 * MS, 350 * MS, 300 * MS)
+    found = measure_recovery(Steadiness(made("..........xxx......"), STEADY, 300 * MS), 150 * MS, 350 * MS)
     assert (found.broken, found.over) == (False, 400 * MS)
 
 
@@ -96,14 +99,16 @@ def test_what_fails_after_the_service_was_steady_again_is_not_the_work_of_the_fa
 )
 def test_a_relapse_counts_while_other_checks_still_fail(relapse: str, until: int, took: int) -> None:
     readings = made("..xxx" + "." * 12 + relapse + "." * 20)
-    found = measure_recovery(readings, STEADY, 150 * MS, 450 * MS, 1000 * MS, until * MS)
+    found = measure_recovery(Steadiness(readings, STEADY, 1000 * MS), 150 * MS, 450 * MS, until * MS)
     assert found.longest == took * MS
 
 
 def test_a_service_that_fails_again_under_one_fault_is_measured_each_time() -> None:
-    found = measure_recovery(made("..x......xxxxx........"), STEADY, 150 * MS, 1450 * MS, 300 * MS)
+    found = measure_recovery(
+        Steadiness(made("..x......xxxxx........"), STEADY, 300 * MS), 150 * MS, 1450 * MS
+    )
     assert (found.from_injected, found.longest) == ((300 + 1 - 150) * MS, (1400 + 1 - 900) * MS)
-    found = measure_recovery(made("..x......xxxxx.x"), STEADY, 150 * MS, 1450 * MS, 300 * MS)
+    found = measure_recovery(Steadiness(made("..x......xxxxx.x"), STEADY, 300 * MS), 150 * MS, 1450 * MS)
     assert (found.from_injected, found.longest) == ((300 + 1 - 150) * MS, None)
 
 
@@ -111,7 +116,7 @@ def test_slow_readings_are_out_of_tolerance() -> None:
     slow = made("....................")
     slow.completed[5:8] += 300 * MS
     tolerance = Tolerance((comparison("availability", ">= 99%"), comparison("p99", "<= 200ms")))
-    found = measure_recovery(slow, tolerance, 450 * MS, None, 500 * MS)
+    found = measure_recovery(Steadiness(slow, tolerance, 500 * MS), 450 * MS, None)
     assert found.broken
     assert found.from_injected == (801 - 450) * MS
     assert found.from_healed is None
@@ -158,7 +163,7 @@ def test_nothing_is_known_of_traffic_at_which_nobody_looked() -> None:
 def test_recovery_after_rollback_counts_from_the_last_one_that_overlaps_the_outage() -> None:
     first, second = (350 * MS, 550 * MS), (450 * MS, 950 * MS)
     readings = made("....xxxxxxx" + "." * 10)  # steady again at 1100 ms
-    taken = measure_recovery(readings, STEADY, *first, 300 * MS)
+    taken = measure_recovery(Steadiness(readings, STEADY, 300 * MS), *first)
     assert taken.from_healed == 551 * MS
     assert after_last_rollback(taken, first, [first, second]).from_healed == 151 * MS
     later = (1500 * MS, 1600 * MS)

@@ -5,7 +5,7 @@ import pytest
 
 from engine.experiment.tolerance import Tolerance, comparison
 from engine.judge.availability.readings import Answers
-from engine.judge.availability.recovery import measure_recovery
+from engine.judge.availability.recovery import Steadiness, measure_recovery
 from engine.judge.availability.steady_state import Window, steady_state
 from engine.records.verdict import Judgement, Verdict
 from tests.engine.judge.availability.test_recovery import MS, made
@@ -15,7 +15,7 @@ NINETY = Tolerance((comparison("availability", ">= 90%"),))
 
 def judged(marks: str, *windows: Window, tolerance: Tolerance = NINETY) -> Judgement:
     readings = made(marks)
-    recoveries = [measure_recovery(readings, tolerance, a, b, 300 * MS) for a, b in windows]
+    recoveries = [measure_recovery(Steadiness(readings, tolerance, 300 * MS), a, b) for a, b in windows]
     return steady_state(readings, tolerance, windows, recoveries)
 
 
@@ -64,7 +64,7 @@ def test_a_fault_explains_a_check_that_it_meets_on_its_way(
     readings = made("....x" + "." * 15, latency=10)
     readings.completed[4] = answered * MS
     tolerance, window = Tolerance((comparison("availability", ">= 100%"),)), (injected * MS, 750 * MS)
-    recovery = measure_recovery(readings, tolerance, *window, 300 * MS)
+    recovery = measure_recovery(Steadiness(readings, tolerance, 300 * MS), *window)
     assert steady_state(readings, tolerance, [window], [recovery]).verdict is verdict
 
 
@@ -74,5 +74,5 @@ def test_it_also_explains_the_slow_answer_of_one_node_where_another_was_in_time(
     latency[9] = 600 * MS
     readings = readings._replace(answers=Answers(readings.scheduled.repeat(2), latency))
     tolerance, window = Tolerance((comparison("max", "<= 400ms"),)), (405 * MS, 750 * MS)
-    recovery = measure_recovery(readings, tolerance, *window, 300 * MS)
+    recovery = measure_recovery(Steadiness(readings, tolerance, 300 * MS), *window)
     assert steady_state(readings, tolerance, [window], [recovery]).measured == "max 10.0 ms outside faults"
