@@ -26,14 +26,18 @@ GAP_EVERY, GAP = 4 * NS, NS // 2  # a busy host skips checks so often, and for s
 
 def add_short_experiment(board: Board, stack: ExitStack) -> int:
     """Adds an experiment that pauses one of three web servers under a journey, and returns its ID."""
-    nodes = []
-    for number, port in enumerate(ports.choose(3)):
+    nodes, chosen = [], ports.choose(3)
+    for number, port in enumerate(chosen):
         argv = [sys.executable, "-m", "http.server", "--bind", "127.0.0.1", str(port)]
-        server = stack.enter_context(subprocess.Popen(argv, cwd=board.state.parent, stderr=subprocess.DEVNULL))
+        server = stack.enter_context(
+            subprocess.Popen(
+                argv, cwd=board.state.parent, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+            )
+        )
         stack.callback(server.kill)
-        until(lambda port=port: not ports.free(port))  # type: ignore[misc]  # the default binds the port
         driver = {"process": {"pid": server.pid}}
         nodes.append({"name": f"n{number}", "address": f"127.0.0.1:{port}", "driver": driver})
+    until(lambda: not any(map(ports.free, chosen)))
     service = board.api("POST", "services", {"name": "web", "kind": "http", "nodes": nodes})["id"]
     journey = {"name": "browse", "steps": [{"get": "/"}], "timeout": "2s", "rate": "10/s"}
     board.api("POST", f"services/{service}/journeys", journey)

@@ -62,17 +62,21 @@ def perform(board: Board, experiment: int) -> Path:
     return directory
 
 
+def record_short_run(board: Board) -> Path:
+    with ExitStack() as servers:
+        return perform(board, _long_run.add_short_experiment(board, servers))
+
+
 def measure_run(board: Board, experiment: int) -> dict[str, Figure]:
     before, asked = spent(board), time.monotonic()
     directory = perform(board, experiment)
-    used = spent(board)
-    used.subtract(before)
+    used = spent(board) - before
     run = recording.load(directory)
-    assert run.zero and run.faults, run.events[-2].data
+    assert run.faults, run.events[-2].data
     start = run.first_injection / 1e9 - asked - run.experiment.baseline
     parts = ", ".join(f"{part} {seconds:.2f}" for part, seconds in used.most_common() if seconds >= 0.01)
     return {
-        "start": Figure(start, "s", f"the baseline began after {run.zero / 1e9 - asked:.2f} s"),
+        "start": Figure(start, "s", f"the baseline began after {run.ns(0) / 1e9 - asked:.2f} s"),
         "processor time": Figure(used.total(), "s", f"{parts}. {run.events[-2].data['headline']}"),
     }
 
@@ -96,8 +100,8 @@ def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict
         for who, board in boards.items():
             board.api("POST", "services", etcd.documents()[0])
             experiments[who] = board.api("POST", "experiments", yaml.safe_load(EXPERIMENT.read_bytes()))["id"]
-        recorder = next(iter(boards.values()))
-        _long_run.lengthen(perform(recorder, _long_run.add_short_experiment(recorder, stack)), quiet)
+        short_runs = [record_short_run(board) for board in boards.values()]  # they also warm each board up
+        _long_run.lengthen(short_runs[0], quiet)
         _long_run.add_gaps(quiet, busy)
         for _ in range(rounds):
             for who, root in roots.items():
