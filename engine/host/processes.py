@@ -50,7 +50,7 @@ def identity(pid: int) -> Identity:
     """`pid` and its start time in clock ticks: together they are never reused. Raises Unreachable."""
     try:
         if sys.platform == "linux":
-            with open(f"/proc/{pid}/stat", "rb") as stat:
+            with open(f"/proc/{pid}/stat", "rb", buffering=0) as stat:
                 fields = stat.read().rpartition(b")")[2].split()
             return {"pid": pid, "started": int(fields[19])}
         return {"pid": pid, "started": int(psutil.Process(pid).create_time() * 1000)}
@@ -181,8 +181,12 @@ def children(pid: int) -> list[int]:
     with contextlib.suppress(OSError, psutil.NoSuchProcess):
         if not _LISTS_CHILDREN:
             return [child.pid for child in psutil.Process(pid).children()]
-        for table in Path(f"/proc/{pid}/task").glob("*/children"):
-            pids += [int(child) for child in table.read_text().split()]
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with (
+                contextlib.suppress(FileNotFoundError),  # the thread has ended
+                open(f"/proc/{pid}/task/{thread}/children", "rb", buffering=0) as table,
+            ):
+                pids += map(int, table.read().split())
     return pids
 
 

@@ -240,11 +240,13 @@ def reap() -> int:
     Heartbeats use the database's clock, so the clocks of the workers don't matter.
     """
     running = Run.objects.filter(state=Run.State.RUNNING, site__in=sites.here())
+    is_silent = Q(heartbeat_at__lt=Now() - HEARTBEAT_TIMEOUT) | Q(heartbeat_at__gt=Now() + HEARTBEAT_TIMEOUT)
+    if not running.filter(is_silent).exists():
+        return 0
     running = running.select_related("version__experiment", "target")
     within_busy_timeout = running.filter(
         heartbeat_at__range=(Now() - BUSY_TIMEOUT, Now() + HEARTBEAT_TIMEOUT)
     ).in_bulk()
-    is_silent = Q(heartbeat_at__lt=Now() - HEARTBEAT_TIMEOUT) | Q(heartbeat_at__gt=Now() + HEARTBEAT_TIMEOUT)
     if silent := list(running.filter(is_silent)):
         time.sleep(CONFIRMATION_DELAY)  # `take_over` skips a run that stores a heartbeat meanwhile
     taken_over = []

@@ -3,11 +3,22 @@
 import mmap
 import os
 import re
+from dataclasses import dataclass, field
 from functools import lru_cache
 
 from engine.formats.stack_traces import go
 
 _BUILD_NOTE = b"\x04\0\0\0Go\0\0"  # type and owner of the ELF note with Go's build id
+
+
+@dataclass(frozen=True)
+class _Executable:
+    """Is equal for all processes that run the same file, such as the nodes of a cluster."""
+
+    device: int
+    inode: int
+    changed_at: int
+    pid: int = field(compare=False)
 
 
 def is_go(pid: int) -> bool:
@@ -17,14 +28,17 @@ def is_go(pid: int) -> bool:
 
 def source_files(pid: int) -> tuple[str, ...]:
     """Those outside the standard library and other modules. Is empty for any other program."""
-    return _files(pid, os.stat(f"/proc/{pid}/exe").st_ctime_ns) if is_go(pid) else ()
+    if not is_go(pid):
+        return ()
+    file = os.stat(f"/proc/{pid}/exe")
+    return _files(_Executable(file.st_dev, file.st_ino, file.st_ctime_ns, pid))
 
 
 @lru_cache(maxsize=64)
-def _files(pid: int, _changed_at: int) -> tuple[str, ...]:
+def _files(executable: _Executable) -> tuple[str, ...]:
     """The runtime's table has the name of each file between two zero bytes, also in a stripped executable."""
     with (
-        open(f"/proc/{pid}/exe", "rb") as program,
+        open(f"/proc/{executable.pid}/exe", "rb") as program,
         mmap.mmap(program.fileno(), 0, prot=mmap.PROT_READ) as data,
     ):
         ends = [found.end() - 1 for found in re.finditer(rb"\.go\0", data)]

@@ -230,10 +230,9 @@ def started_again(launch: Launch, old: Identity, but: Collection[int] = ()) -> I
     """
     for pid in (pid for pid in psutil.pids() if pid not in but):
         try:
-            candidate = identity(pid)
             # Cheap checks first: reading the environment of a process is slow where memory is short.
             # A forked worker leads no session.
-            if candidate["started"] <= old["started"] or os.getsid(pid) != pid:
+            if os.getsid(pid) != pid or (candidate := identity(pid))["started"] <= old["started"]:
                 continue
             process = psutil.Process(pid)
             if process.cwd() not in (launch["cwd"], launch.get("started_in")) or status(candidate) == "gone":

@@ -8,6 +8,7 @@ from engine import state as files
 from engine.errors import Refused
 from engine.experiment import destinations
 from engine.formats.text import seconds
+from engine.host.process_tracking import host_snapshot
 from engine.inspection import follower_kinds
 from engine.inspection.checks import TIMEOUT, NodeSeen, unreachable
 from engine.inspection.dependencies import failover
@@ -126,6 +127,7 @@ def _still_unreachable(service: Target, timeout: float, probe: Probe | None, end
     return missing
 
 
+@host_snapshot.taken()
 def inspect_target(run: RunParts) -> None:
     """Records the target's versions, its failover time and its replicas that lag on purpose.
 
