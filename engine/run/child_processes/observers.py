@@ -28,6 +28,8 @@ from engine.run.child_processes.observer_specs import (
 from engine.run.injection.window import FaultWindow
 from engine.target import Target
 
+PROBER = "engine.run.child_processes.prober"
+LOAD_GENERATOR = "engine.run.child_processes.load_generator"
 START_TIMEOUT = 60.0  # seconds for a child process to say that it is ready, also on a busy machine
 LOAD_STOP_TIMEOUT = 120.0  # seconds for the workload to end, check its data and remove it
 PROBER_STOP_TIMEOUT = 10.0  # seconds
@@ -184,17 +186,16 @@ class Observers:
         self.prober: Child | None = None
         self.load: Child | None = None
         self.leader_options: dict[str, str] = {}  # see `Dataset.leader_options`
-        self._warm_prober: Child | None = None  # the prober, before it has begun
+        self._waiting: dict[str, Child] = {}  # the processes that have not begun, by their module
         self._fault_states: list[str] = []
 
-    def warm_up(self, state: Path) -> Child:
-        """Starts the prober's process, so that it loads while the run checks the services."""
+    def warm_up(self, state: Path) -> None:
+        """Starts the processes, so that they load while the run checks the services."""
         log = self.directory / "children.log"
         may_fork = bool(self.experiment.exited)  # an assessment makes many runs
-        self._warm_prober = self._warm_prober or Child(
-            "engine.run.child_processes.prober", None, state, log, may_fork=may_fork
-        )
-        return self._warm_prober
+        for module in (PROBER, LOAD_GENERATOR) if self.experiment.workload else (PROBER,):
+            if module not in self._waiting:
+                self._waiting[module] = Child(module, None, state, log, may_fork=may_fork)
 
     def start(self, state: Path, run: str, secrets: Iterable[str] = ()) -> None:
         """Starts the prober and the load generator, and waits until both are ready. Raises EngineError if one fails."""
@@ -222,9 +223,9 @@ class Observers:
             leader = {"kind": kind, "every": max(LEADER_INTERVAL, leadership.every)}
         if leader and self.experiment.workload:
             leader["awaits_options"] = True
-        log = self.directory / "children.log"
         prober_spec: ProberSpec = {**common, "watched": watched, "probes": probes, "leader": leader}
-        self.prober, self._warm_prober = self.warm_up(state), None
+        self.warm_up(state)
+        self.prober = self._waiting.pop(PROBER)
         self.prober.begin(prober_spec)
         self.prober.mask(set(secrets))
         if self.experiment.workload:
@@ -235,10 +236,8 @@ class Observers:
                 "coordinators": [service.to_dict() for service in self.coordinators],
                 "has_application": bool(self.watched or self.experiment.journeys),
             }
-            may_fork = bool(self.experiment.exited)
-            self.load = Child(
-                "engine.run.child_processes.load_generator", load_spec, state, log, may_fork=may_fork
-            )
+            self.load = self._waiting.pop(LOAD_GENERATOR)
+            self.load.begin(load_spec)
             try:
                 self.load.wait_for("ready", START_TIMEOUT)
             except EngineError:
@@ -294,8 +293,8 @@ class Observers:
             if self.load and self.load.alive() and in_a_hurry():
                 self.load.tell({"hurry": True})
 
-        if self._warm_prober:
-            self._warm_prober.discard()
+        for waiting in self._waiting.values():
+            waiting.discard()
         if self.prober and self.leader_options:  # the removal of the data must not look like a lost leader
             self.prober.tell({"watch_leader": False})
         errors = []

@@ -71,6 +71,9 @@ class LiveMetrics:
         self.lag = min(self.slack, max(int(SETTLED * 1e9), self.width) + int(SLACK * 1e9))  # ns
         if experiment.recovery.after_each:  # every fault pays for it, and the analysis needs one more check
             self.lag = min(self.lag, int(MIN_CHECKS * max(s.every for s in experiment.steady_state) * 1e9))
+        # The checks that judge a short baseline lie before it, so the preflight must have judged them first.
+        needs_earlier_checks = not experiment.recovery.after_each and experiment.baseline * 1e9 < 2 * self.lag
+        self._preflight_lag = self.lag if needs_earlier_checks else 0
         self._sample_path = directory / "samples.bin"
         self._sample_file = Tail(self._sample_path)
         self._complete_before = 0  # monotonic ns; every sample that was due earlier has been read
@@ -233,9 +236,8 @@ class LiveMetrics:
         """The time (monotonic ns) until which all checks are answered and read; a busy machine may be late with that."""
         self.read()
         if self._complete_before:
-            # The steps of an assessment follow each other, so their preflight needs no warm-up.
-            is_early = self._next is None and self.experiment.recovery.after_each
-            return min(now_ns() - (0 if is_early else self.lag), self._complete_before)
+            lag = self._preflight_lag if self._next is None else self.lag
+            return min(now_ns() - lag, self._complete_before)
         return now_ns() - self.slack
 
     def has_measured(self, over: float, since: int) -> bool:

@@ -101,11 +101,23 @@ def test_answered_checks_are_looked_at_before_a_long_timeout_is_over(
 ) -> None:
     experiment = Experiment.from_dict({**DOCUMENT, "steady_state": [{"probe": "memory", "timeout": "30s"}]})
     metrics = LiveMetrics(experiment, experiment.targets[0], tmp_path, WIDTH)
+    metrics.begin(BEGIN)
     watched.now = BEGIN + 5000 * MS
     watched.complete(7)
     assert metrics.settled_until() == FIRST + 700 * MS  # that check is still open
     watched.complete(50)
     assert metrics.settled_until() == watched.now - 1150 * MS
+
+
+@pytest.mark.parametrize(("baseline", "lag"), [("5s", 0), ("1s", 1150 * MS)])
+def test_the_preflight_waits_longer_only_before_a_short_baseline(
+    watched: Watched, tmp_path: Path, baseline: str, lag: int
+) -> None:
+    experiment = Experiment.from_dict({**DOCUMENT, "baseline": baseline})
+    metrics = LiveMetrics(experiment, experiment.targets[0], tmp_path, WIDTH)
+    watched.now = BEGIN + 5000 * MS
+    watched.complete(50)
+    assert metrics.settled_until() == watched.now - lag
 
 
 def test_a_node_that_has_just_stopped_is_failing_before_it_is_unwell(watched: Watched) -> None:
