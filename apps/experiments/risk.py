@@ -11,10 +11,10 @@ from apps.experiments import following, models, outgoing
 from apps.targets.models import Target as TargetRow
 from engine import kinds
 from engine.clients import REGISTRY as CLIENTS
+from engine.clients.shared.client_choice import lacks_requests
 from engine.drivers import driver_for
 from engine.errors import EngineError
 from engine.experiment import Experiment, Step
-from engine.experiment.compatibility import lacks_requests
 from engine.faults import ends_node
 from engine.formats.text import join
 from engine.target import Target

@@ -5,10 +5,11 @@ from collections.abc import Iterator, Mapping, Set
 from dataclasses import dataclass, replace
 from itertools import islice
 
+from engine.clients.shared.client_choice import client_for
 from engine.drivers.shared import backends as _backends
 from engine.errors import BadInput, EngineError, Problem
 from engine.experiment import Experiment, Step, _turns, destinations, links, losses
-from engine.experiment.compatibility import client_for, probe_problems
+from engine.experiment.compatibility import probe_problems
 from engine.experiment.timing import Moments
 from engine.formats.text import count
 from engine.records import events

@@ -4,8 +4,8 @@ from apps import sites
 from apps.targets.models import Target
 from engine.assessment.cluster import failover_command
 from engine.assessment.cluster import planning as of_store
+from engine.clients.shared.client_choice import why_not_compatible
 from engine.clients.usage import containers
-from engine.experiment.compatibility import why_not_compatible
 from engine.parameters import build
 from engine.target import Target as EngineTarget
 from engine.target.connection import Connection

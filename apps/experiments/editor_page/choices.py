@@ -10,9 +10,9 @@ from apps.targets.documents import lost_places
 from apps.targets.guard_rails import why_not_allowed
 from apps.targets.models import Target as Service
 from apps.targets.services import named
+from engine.clients.shared.client_choice import why_not_compatible
 from engine.drivers.outgoing import way_of
 from engine.errors import BadInput, EngineError
-from engine.experiment.compatibility import why_not_compatible
 from engine.experiment.templates.promises import has_leader
 from engine.faults import REGISTRY as FAULTS
 from engine.host.process_tracking import host_snapshot

@@ -29,8 +29,8 @@ from apps.targets.models import Target
 from engine import alerts, kinds
 from engine.assessment.cluster import failover_command
 from engine.assessment.cluster import under_application as ways
+from engine.clients.shared.client_choice import why_not_compatible
 from engine.errors import BadInput
-from engine.experiment.compatibility import why_not_compatible
 from engine.experiment.reader import MAX_DURATION
 from engine.experiment.templates.promises import has_leader
 from engine.formats import units

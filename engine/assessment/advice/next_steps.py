@@ -6,7 +6,7 @@ from engine import kinds
 from engine.assessment.advice import remedies
 from engine.assessment.advice.advice import Advice
 from engine.assessment.advice.alerts import advise_after_alert_test
-from engine.experiment.compatibility import needs_requests, why_not_compatible
+from engine.clients.shared.client_choice import needs_requests, why_not_compatible
 from engine.formats import text
 from engine.judge.result import Load, Result
 from engine.judge.users import PROCESS_CHECKS, UNUSED

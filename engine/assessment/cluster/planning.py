@@ -13,9 +13,9 @@ from engine.assessment.plan_parts import CHECK, PART, NotTested, Options, Step, 
 from engine.assessment.plans.data_loss import is_store as is_store
 from engine.assessment.plans.plan_scope import CHECK_TIMEOUT, MAX_NAME, probe_of
 from engine.assessment.questions import Scenario, Trait
+from engine.clients.shared.client_choice import needs_requests, why_not_compatible
 from engine.clients.usage import Usage, usage_of
 from engine.errors import BadInput, EngineError, Problem, Refused
-from engine.experiment.compatibility import needs_requests, why_not_compatible
 from engine.experiment.templates.promises import has_leader
 from engine.formats.json_object import Json
 from engine.formats.text import uncapitalize

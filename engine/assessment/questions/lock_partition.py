@@ -4,8 +4,8 @@ from engine.assessment.cluster.question import NETWORK, ClusterQuestion, Store
 from engine.assessment.plan_parts import Options
 from engine.assessment.questions import Scenario, Trait
 from engine.assessment.questions.leader_partition import LeaderPartition
+from engine.clients.shared.client_choice import why_not_compatible
 from engine.errors import Refused
-from engine.experiment.compatibility import why_not_compatible
 from engine.formats.json_object import Json
 
 RATE = 50  # operations per second

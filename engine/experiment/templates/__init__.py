@@ -13,10 +13,10 @@ from typing import Any, cast
 
 from engine import kinds
 from engine.checkers import REGISTRY as CHECKERS
+from engine.clients.shared.client_choice import lacks_requests, why_not_compatible
 from engine.drivers import RemoteDriver, driver_for
 from engine.errors import BadInput, EngineError, Refused
 from engine.experiment import DEPENDENTS, Experiment, _rates, destinations
-from engine.experiment.compatibility import lacks_requests, why_not_compatible
 from engine.experiment.documents import ExperimentDocument
 from engine.experiment.plan import problems_of
 from engine.experiment.templates.promises import EFFECTS, Aim, Promise, has_leader

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from engine import kinds
-from engine.experiment.compatibility import lacks_requests
+from engine.clients.shared.client_choice import lacks_requests
 from engine.formats.json_object import Json
 from engine.probes import leadership_of
 from engine.target import Target

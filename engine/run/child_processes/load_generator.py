@@ -23,8 +23,8 @@ from typing import Any
 from engine import state as files
 from engine.clients import Dataset, Failed, Gone, Session, Unknown
 from engine.clients.application import resolve_as_application
+from engine.clients.shared import client_choice
 from engine.errors import EngineError
-from engine.experiment import compatibility
 from engine.formats import text
 from engine.history.arrow_writer import FILE_NAME
 from engine.history.arrow_writer import Writer as History
@@ -151,7 +151,7 @@ class LoadGenerator:
         """Sends operations to the new addresses of the nodes from now on. It ignores services other than the target."""
         target = Target.from_dict(document)
         if target.name == self.dataset.target.name:
-            self.dataset.follow(compatibility.reached_by(self.workload, target))
+            self.dataset.follow(client_choice.reached_by(self.workload, target))
             before = {node.name: node.address for node in self.service.nodes}
             self.service = target
             self.moves += 1
@@ -400,7 +400,7 @@ def read(spec: LoadSpec) -> LoadGenerator:
     target = Target.from_dict(spec["target"])
     refuse_forbidden(target.nodes_and_entry)
     load = LoadGenerator(
-        workload, compatibility.open_for(name, workload, target, key), directory, target.nodes
+        workload, client_choice.open_for(name, workload, target, key), directory, target.nodes
     )
     load.service = target
     if workload.connects_as_application:

@@ -18,7 +18,7 @@ from urllib.parse import quote
 from engine import state as files
 from engine.clients import LIFETIME, Dataset, Failed, Gone, Unknown
 from engine.clients import REGISTRY as CLIENTS
-from engine.experiment import compatibility
+from engine.clients.shared import client_choice
 from engine.formats.json_object import Json
 from engine.parameters import build
 from engine.target import Target, identity
@@ -133,10 +133,10 @@ class Leftovers:
         ((name, params),) = record["workload"].items()
         workload = build(WORKLOADS.get(name), params)
         connection = replace(self._service.connection, database=record["database"])
-        client = compatibility.client_for(name, workload, record["kind"], connection.requests)
+        client = client_choice.client_for(name, workload, record["kind"], connection.requests)
         use = replace(workload.data_spec(record["prefix"]), began=record["began"])
         return client.open(
-            compatibility.reached_by(workload, replace(self._service, connection=connection)), use
+            client_choice.reached_by(workload, replace(self._service, connection=connection)), use
         )
 
 

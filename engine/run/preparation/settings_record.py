@@ -5,9 +5,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from engine import kinds, state
+from engine.clients.shared.client_choice import client_for
 from engine.errors import EngineError
 from engine.experiment import Experiment
-from engine.experiment.compatibility import client_for
+from engine.host.process_tracking import host_snapshot
 from engine.inspection import duties
 from engine.inspection.configuration import balancers, node_settings
 from engine.judge.result_parts.setting_result import DUTIES_FILE, FILE, HeldDuty, SettingValue
@@ -18,6 +19,7 @@ TIMEOUT = 3.0  # seconds for all nodes
 MAX_DUTIES = 20  # of one node
 
 
+@host_snapshot.taken()
 def record(directory: Path, experiment: Experiment, target: Target, watched: Sequence[Target]) -> None:
     if rows := [*of_servers(target, watched), *of_entry(target), *of_workload(experiment, target)]:
         state.write(directory / FILE, [row.to_dict() for row in rows])

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from engine.checkers.lock import Lock
+from engine.clients.shared import client_choice
 from engine.errors import BadInput
-from engine.experiment import compatibility
 from engine.history import History, Op
 from engine.history.detect_spec import detect
 from engine.judge.histories.story import stories
@@ -135,4 +135,4 @@ def test_a_lease_must_be_a_number() -> None:
 )
 def test_a_workload_that_could_show_nothing_is_refused(parameters: Any, kind: str, words: str) -> None:
     with pytest.raises(BadInput, match=words):
-        compatibility.client_for("lock", build(WORKLOADS.get("lock"), parameters), kind)
+        client_choice.client_for("lock", build(WORKLOADS.get("lock"), parameters), kind)

@@ -7,8 +7,9 @@ from typing import Any
 import numpy as np
 import pytest
 
+from engine.clients.shared import client_choice
 from engine.errors import BadInput
-from engine.experiment import Experiment, compatibility
+from engine.experiment import Experiment
 from engine.experiment.plan import problems_of
 from engine.journeys.sites import Sites
 from engine.judge.availability.readings import of_node, readings
@@ -112,7 +113,7 @@ def test_good_nodes_do_not_make_up_for_the_entry_address() -> None:
 
 @pytest.mark.parametrize("choice", [{"read_from": "replicas"}, {"placement": "pinned"}])
 def test_a_workload_that_chooses_nodes_connects_to_them(choice: dict[str, Any]) -> None:
-    assert compatibility.reached_by(Set(**choice), service()) == service("")
+    assert client_choice.reached_by(Set(**choice), service()) == service("")
 
 
 def test_journeys_go_to_the_entry_address() -> None:

@@ -17,9 +17,9 @@ from kazoo.client import KazooClient
 from engine import inspection
 from engine.checkers import REGISTRY as CHECKERS
 from engine.clients import Failed
+from engine.clients.shared import client_choice
 from engine.clients.usage import Volatile
 from engine.errors import BadInput
-from engine.experiment import compatibility
 from engine.history import History, read
 from engine.lab.cluster import Cluster
 from engine.parameters import build, parameters
@@ -223,12 +223,12 @@ def test_zipf_uses_the_first_key_most() -> None:
 def test_what_cannot_be_is_said_in_words() -> None:
     workload = build(WORKLOADS.get("register"), {"read_from": "replicas"})
     with pytest.raises(BadInput, match="simulated nodes have no replicas"):
-        compatibility.client_for("register", workload, "memory")
+        client_choice.client_for("register", workload, "memory")
     odd = build(WORKLOADS.get("register"), {"client": {"wiat": 1}})
     with pytest.raises(
         BadInput, match=r"workload\.register\.client\.wiat: unknown parameter; there are: wait"
     ):
-        compatibility.client_for("register", odd, "redis")
+        client_choice.client_for("register", odd, "redis")
 
 
 @pytest.fixture(scope="module")

@@ -14,11 +14,11 @@ from engine.assessment import questions
 from engine.assessment.plan_parts import ending_verb_of
 from engine.assessment.questions import Trait
 from engine.clients import REGISTRY as CLIENTS
+from engine.clients.shared.client_choice import lacks_requests
 from engine.clients.usage import NOT_ASKED, Volatile, volatility_of
 from engine.drivers import control, next_start
 from engine.drivers.local import node_pids
 from engine.errors import EngineError
-from engine.experiment.compatibility import lacks_requests
 from engine.faults import Fault, FaultTrait
 from engine.formats.json_object import Json
 from engine.host.process_tracking import host_snapshot

@@ -4,13 +4,15 @@ import asyncio
 import json
 import os
 import signal
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
 
-from engine import state
+from engine import ROOT, state
 from engine.checkers import REGISTRY as CHECKERS
 from engine.clients import REGISTRY as CLIENTS
 from engine.errors import BadInput, EngineError
@@ -197,3 +199,12 @@ def leftovers(address: str) -> list[str]:
     return (
         [key.decode() for key in redis_at(address).keys("chaosboard/*")] if role(address) == "master" else []
     )
+
+
+def test_it_imports_neither_the_experiments_nor_the_clients_of_other_stores(tmp_path: Path) -> None:
+    code = (
+        "import sys; from engine.run.child_processes.load_generator import read;"
+        f"read({spec(tmp_path, memory())!r}); print(*sys.modules)"
+    )
+    modules = subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True).split()
+    assert not {"engine.experiment", "engine.stores.etcd.client"} & set(modules)

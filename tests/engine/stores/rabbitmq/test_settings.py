@@ -9,9 +9,9 @@ from aiormq import exceptions
 from pamqp.commands import Basic
 
 from engine.clients import Failed, Unknown
+from engine.clients.shared.client_choice import client_for
 from engine.errors import BadInput, Refused
 from engine.experiment import Experiment
-from engine.experiment.compatibility import client_for
 from engine.experiment.templates import templates
 from engine.records.calls import Call, DataSpec
 from engine.run.child_processes.test_clients.connections import _Reconnecting
