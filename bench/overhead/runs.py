@@ -110,6 +110,7 @@ def measure(roots: dict[str, Path], folder: Path, rounds: int) -> dict[str, dict
                 measured["the same with gaps"] = measure_analysis(root, busy)
                 for name, figure in measured.items():
                     figures[name][who].append(figure)
+                    print(f"{who}, {name}: {figure}; {figure.detail}", flush=True)
     return figures
 
 
@@ -123,8 +124,6 @@ def main(rounds: int = 3, peer: str = "") -> None:
         ours, other = medians["ours"], medians.get("peer")
         beside = f", peer {peer} {other}, ratio {ours.value / other.value:.2f}" if other else ""
         print(f"{name}: ours {ours}{beside}")
-        for who, median in medians.items():
-            print(f"  {who}: {', '.join(map(str, by_version[who]))}; {median.detail}")
 
 
 if __name__ == "__main__":
