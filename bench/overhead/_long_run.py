@@ -26,7 +26,8 @@ GAP_EVERY, GAP = 4 * NS, NS // 2  # a busy host skips checks so often, and for s
 
 def add_short_experiment(board: Board, stack: ExitStack) -> int:
     """Adds an experiment that pauses one of three web servers under a journey, and returns its ID."""
-    nodes, chosen = [], ports.choose(3)
+    chosen = ports.choose(3)
+    nodes = []
     for number, port in enumerate(chosen):
         argv = [sys.executable, "-m", "http.server", "--bind", "127.0.0.1", str(port)]
         server = stack.enter_context(

@@ -100,7 +100,8 @@ def timed_out(samples: Samples, probe: int = 0, mode: str = "any", timeout: floa
 
 def sort_by_time(samples: Samples) -> Samples:
     """Returns a sorted copy. `np.sort` takes many times as long, since it compares whole records."""
-    return samples[np.lexsort((samples["latency"], samples["scheduled"]))]
+    in_order: Samples = samples[np.lexsort((samples["latency"], samples["scheduled"]))]
+    return in_order
 
 
 def of_node(samples: Samples, node: int, probe: int = 0) -> Readings:
