@@ -142,7 +142,8 @@ class Content:
     @cached_property
     def groups(self) -> list[tuple[str, list[Row]]]:
         """The rows by the service that fails. Groups with a failed test come first."""
-        failed = [each.result for each in self.listed if each.state == states.FAILED and each.result]
+        own = (each for each in self.listed if not each.test.is_foreign)
+        failed = [each.result for each in own if each.state == states.FAILED and each.result]
         runs = Run.objects.defer("result", "target_document").in_bulk(
             [result.run_id for result in failed if not result.assessment_id]
         )
@@ -152,7 +153,7 @@ class Content:
         }
         headlines |= {key: f"Risk: {text}" for key, text in self._risks.items()}
         rows = (Row(each, headlines.get(each.test.pk, "")) for each in self.listed)
-        groups = [(name, list(own)) for name, own in groupby(rows, lambda row: group_of(row.test))]
+        groups = [(name, list(group)) for name, group in groupby(rows, lambda row: group_of(row.test))]
         return sorted(groups, key=lambda group: all(row.state.state != states.FAILED for row in group[1]))
 
     @cached_property

@@ -11,6 +11,7 @@ from apps.assessments.lists.models import ListedResult, ListedTest
 from apps.assessments.models import Assessment, Finding
 from apps.experiments.models import Experiment
 from apps.targets.models import Environment, Node, Target
+from engine import drivers
 from engine.drivers.memory import Memory
 from engine.errors import Refused
 from tests.apps.applications.conftest import perform, states_of
@@ -37,9 +38,10 @@ def listed_losses(shop):
 
 @pytest.fixture(autouse=True)
 def _nodes_stay_down(monkeypatch):
-    """Nothing restarts a simulated node, so its driver has nothing to do for that."""
-    for name in ("keep_down", "let_restart"):
-        monkeypatch.setattr(Memory, name, lambda *arguments: None, raising=False)
+    """Nothing restarts a simulated node. The driver is a new class, since Python remembers what each class offers."""
+    methods = dict.fromkeys(("keep_down", "let_restart"), lambda *arguments: None)
+    driver = type("Memory", (Memory,), methods | {"__module__": Memory.__module__})
+    monkeypatch.setitem(drivers.REGISTRY._members, "memory", driver)
 
 
 @pytest.fixture

@@ -151,6 +151,17 @@ def test_another_team_is_nameless_in_the_figures_and_in_their_history(test_list,
         assert not re.search(rf"\bdb\b|sale|rita|{FAILED.headline[:12]}", repr(figures))
 
 
+def test_a_service_takes_the_headlines_and_people_of_its_runs_to_its_new_team(test_list, shop, clock):
+    start = clock.now
+    with clock.at(start + DAY):
+        end(request_run(sale(), by="rita"), FAILED)
+    for team, is_shown in ((None, True), (Team.objects.create(name="red"), False)):
+        Target.objects.filter(name="db").update(team=team)
+        with as_team_of(shop):
+            (run,) = figures_of(shop, start, start + 2 * DAY).runs
+        assert (bool(run.text), run.requested_by == "rita", run.is_stored) == (is_shown,) * 3
+
+
 def test_skipped_runs_outlast_their_schedule(test_list, shop, clock):
     start = clock.now
     schedule = schedules.save_schedule({"experiment": sale(), "cron": "0 3 * * *"}, by="ada")

@@ -32,6 +32,8 @@ def fault(**parts: Any) -> dict[str, Any]:
         "hit_nothing": False,
         "mechanism": "",
         "is_graceful": False,
+        "needed_rollback": False,
+        "part_of": "",
         **parts,
     }
 

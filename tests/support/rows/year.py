@@ -166,7 +166,8 @@ class Team:
 
     def move_node(self) -> None:
         first, *others = Target.objects.get(pk=self.services["db"]).to_engine().to_dict()["nodes"]
-        self.edit_service("db", nodes=[first | {"address": "127.0.0.1:99"}, *others])
+        moved = {"name": first["name"], "driver": first["driver"], "address": "127.0.0.1:99"}
+        self.edit_service("db", nodes=[moved, *others])  # with its `upstream`, a link proxy would start
         self.note("moved", service="db")
 
     def deploy(self) -> None:

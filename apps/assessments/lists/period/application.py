@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 from django.db.models import Q
@@ -15,6 +16,7 @@ from apps.assessments.lists.period.objectives import judge_objectives
 from apps.assessments.lists.period.parts import RunOfTest
 from apps.assessments.lists.period.runs import describe_run, results_between, totals_of
 from apps.monitors import story
+from apps.targets import hidden
 from apps.targets.models import Target
 from engine.formats.text import count
 
@@ -37,6 +39,7 @@ def figures_of(entry: Target, start: datetime, end: datetime) -> parts.Figures:
     described = {
         each.pk: describe_run(each, titles[each.test_id], limits.objectives_at(each.at)) for each in results
     }
+    described |= _hide_foreign_runs(entry, described)
     runs = tuple(run for run in described.values() if run.at >= start)
     by_test = defaultdict(list)
     for run in runs:
@@ -104,6 +107,18 @@ def _incidents(
             rto=rto,
             exceeds_rto=rto is not None and duration > rto and summary.impact != "unaffected",
         )
+
+
+def _hide_foreign_runs(entry: Target, runs: Mapping[int, parts.RunOfTest]) -> dict[int, parts.RunOfTest]:
+    """Returns the runs of experiments that now belong to another team, without their headlines and their people."""
+    tests = ListedTest._base_manager.filter(test_list__entry=entry).exclude(experiment=None)
+    services = tests.values_list("pk", "experiment__target")
+    foreign = {key for key, service in services if service not in hidden.known().seen}
+    return {
+        key: replace(run, text="", is_stored=False, requested_by=None, approved_by=None)
+        for key, run in runs.items()
+        if run.test in foreign
+    }
 
 
 def _skipped_runs(
