@@ -112,8 +112,8 @@ def _incidents(
 def _hide_foreign_runs(entry: Target, runs: Mapping[int, parts.RunOfTest]) -> dict[int, parts.RunOfTest]:
     """Returns the runs of experiments that now belong to another team, without their headlines and their people."""
     tests = ListedTest._base_manager.filter(test_list__entry=entry).exclude(experiment=None)
-    services = tests.values_list("pk", "experiment__target")
-    foreign = {key for key, service in services if service not in hidden.known().seen}
+    seen = hidden.known().seen
+    foreign = {key for key, service in tests.values_list("pk", "experiment__target") if service not in seen}
     return {
         key: replace(run, text="", is_stored=False, requested_by=None, approved_by=None)
         for key, run in runs.items()
