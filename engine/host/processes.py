@@ -177,7 +177,7 @@ def descendants(pid: int) -> list[int]:
 
 def children(pid: int) -> list[int]:
     """The pids right below `pid`; none where it has ended."""
-    pids = []
+    pids: list[int] = []
     with contextlib.suppress(OSError, psutil.NoSuchProcess):
         if not _LISTS_CHILDREN:
             return [child.pid for child in psutil.Process(pid).children()]
