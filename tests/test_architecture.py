@@ -367,6 +367,12 @@ def test_only_the_audit_log_uses_signals() -> None:
         assert not signals, name(path)
 
 
+def test_the_dashboard_looks_for_its_files_where_a_wheel_has_them() -> None:
+    beside_the_code = re.compile(r'ROOT / "(templates|static|docs|examples)\b')
+    paths = (*sources("apps"), *sources("chaosboard"))
+    assert [name(path) for path in paths if beside_the_code.search(path.read_text())] == []
+
+
 def test_every_app_is_known() -> None:
     folders = {path.parent.name for path in (ROOT / "apps").glob("*/__init__.py")}
     assert folders - SHARED == set(APPS) - SHARED

@@ -9,9 +9,9 @@ from weasyprint.text.fonts import FontConfiguration
 from weasyprint.urls import URLFetcher
 
 from apps.reports.files.rendering import styles
-from engine import ROOT
+from engine.runtime.installation import FILES
 
-FONTS = ROOT / "static" / "vendor" / "inter"
+FONTS = FILES / "static" / "vendor" / "inter"
 WEIGHTS = (400, 600, 700)  # deriving them from the variable font of the pages takes a third of a second
 END = "end-of-document"  # the id of an anchor
 APPENDIX = "appendix"  # the id of an element that begins a page
