@@ -69,6 +69,12 @@ def test_a_test_that_passed_on_limits_of_its_own_has_not_met_the_objectives():
     assert summary.headline(weekly(PASSED, rto=undecided)) == "shop passed its test"
 
 
+def test_an_objective_that_no_test_measures_is_not_met_in_the_headline():
+    unmeasured, unset = StateOfObjective("rpo", 10, "open"), StateOfObjective("rpo", None, "not-set")
+    assert summary.headline(weekly(PASSED, rpo=unmeasured)) == "shop passed its test"
+    assert summary.headline(weekly(PASSED, rpo=unset)) == "shop met its objectives in its test"
+
+
 def test_an_open_objective_names_its_tests():
     undecided = StateOfObjective("rpo", 10, "open", 0, open_in=(1,))
     sentence = "The RPO stays open until it is met in “<b>db</b> crashes”."

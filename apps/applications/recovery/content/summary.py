@@ -35,7 +35,8 @@ def headline(figures: Figures) -> str:
     objectives = (figures.rto, figures.rpo, figures.max_lost_writes)
     met = {key for each in objectives for key in each.met_in}
     undecided = {key for each in objectives for key in each.open_in}
-    if passed and passed <= met - undecided:
+    is_each_measured = all(each.met_in for each in objectives if each.state != NOT_SET)
+    if passed and passed <= met - undecided and is_each_measured:
         return f"{name} met its objectives in {tests}"
     return f"{name} passed {tests}"
 
