@@ -6,7 +6,7 @@ from apps.runs.models import Run
 from engine.judge.journey_outcomes.journey_effects import is_of_effect
 from engine.judge.result import Result
 from engine.judge.result_parts.recovery_result import LATE
-from engine.judge.users import UNUSED
+from engine.judge.users import UNMEASURED
 from engine.records.verdict import Verdict
 
 __all__ = ["Certainty", "certainty"]
@@ -40,7 +40,7 @@ def certainty(run: Run, result: Result, lost_writes: int | None) -> Certainty:
     watched += [one.service for one in result.services] + [one.service for one in result.journeys]
     return {
         "services": sorted(set(watched)),
-        "may_miss_downtime": is_partial or is_lower_bound or result.impact_basis == UNUSED,
+        "may_miss_downtime": is_partial or is_lower_bound or result.impact_basis in UNMEASURED,
         "may_miss_writes": (is_partial and _writes(run, result)) or (has_begun and is_uncounted),
         "least_downtime": recovery.at_least or (_least_downtime(result) if is_certain else 0.0),
         "least_writes": (lost_writes or 0) if is_trusted else 0,

@@ -158,6 +158,12 @@ def test_a_pass_that_may_have_missed_harm_leaves_the_objectives_open(met, run):
     assert list(rows().values()) == [("Can't tell", None)] * 2
 
 
+def test_the_recovery_of_a_process_does_not_meet_the_rto(met):
+    recovery = {"broken": True, "time_to_recover_from_injected": 1.5, "availability": 0.9}
+    stopped(met, "finished", "held", "", recovery=recovery, impact_basis="process checks")
+    assert rows()[RTO] == ("Can't tell", None)
+
+
 def test_a_recovery_that_needed_the_rollback_meets_no_objective(met):
     recovery = {"broken": True, "time_to_recover_from_injected": 1.5}
     stopped(met, "finished", "held", recovery=recovery, outage_ended_by="rollback")
