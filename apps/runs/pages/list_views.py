@@ -130,6 +130,7 @@ def act(request: HttpRequest) -> HttpResponse:
         "filter": request.POST.get("filter", ""),
         "ticked": request.POST.getlist("run")[:MAX_TICKED],
         "tags": request.POST.get("tags", ""),
+        "runs": runs,
         "shown": runs[:MAX_SHOWN],
         "more": max(count - MAX_SHOWN, 0),
         "not_over": runs.exclude(state="done").count(),

@@ -11,6 +11,7 @@ from datetime import date, timedelta
 import pytest
 from django.core.management import CommandError, call_command
 from django.test import Client
+from django.urls import reverse
 from django.utils import timezone
 
 from apps.accounts import teams
@@ -152,6 +153,22 @@ def test_retention_keeps_the_runs_of_a_signed_report(url, test_list, admin_clien
     assert retention.sweep(timezone.now() + timedelta(days=9))
     named = {run["run"] for run in admin_client.get(f"{url}report/json").json()["runs"]}
     assert set(Run.objects.values_list("pk", flat=True)) == named & signed != set()
+
+
+def test_pages_warn_before_they_delete_the_runs_of_a_signed_report(url, admin_client):
+    run = Run.objects.get(version__experiment__name="sale")
+
+    def warnings():
+        pages = (
+            admin_client.post(reverse("runs:act"), {"do": "delete", "all": "1"}),
+            admin_client.post(reverse("runs:act"), {"do": "delete", "run": run.pk}),
+            admin_client.get(reverse("targets:delete", args=[run.target_id])),
+        )
+        return ["in a signed recovery report" in page.text for page in pages]
+
+    assert warnings() == [False] * 3
+    sign(admin_client, url)
+    assert warnings() == [True] * 3
 
 
 def test_a_signed_report_follows_its_service_and_outlives_it(url, shop, admin_client):
