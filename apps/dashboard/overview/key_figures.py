@@ -80,7 +80,7 @@ def _listed(**numbers: int) -> str:
 
 def _defects(f: KeyFigures) -> tuple[str, str, str]:
     if not f.open_defects and not f.tested_services:
-        return "Unknown", "unknown", "no service was tested yet"
+        return "Unknown", "unknown", "no scores were recorded" if f.runs else "no service was tested yet"
     note = _listed(critical=f.critical_defects, new=f.new_defects, fixed=f.fixed_defects)
     tone = "bad" if f.open_defects else "ok"
     return f"{f.open_defects:,}", tone, note or f"in {count(f.tested_services, 'tested service')}"

@@ -187,11 +187,17 @@ def _with_figures(result: ResultOfTest, observations: Sequence[Observation]) -> 
         result,
         recovery_time=None if is_bound or None in times else max(seconds or 0.0 for seconds in times),
         has_recovered=all(outage.has_ended for outage in outages.values()),
-        needed_rollback=any(observation.fault.needed_rollback for observation in observations),
+        needed_rollback=any(_needed_rollback(each, outages[each.fault.id]) for each in observations),
         lost=loss.writes,
         lost_for=loss.seconds,
         written=_count_written(observations),
     )
+
+
+def _needed_rollback(observation: Observation, outage: Outage) -> bool:
+    if observation.result.limits is None and outage.after_rollback:  # the faults of older runs are not marked
+        return True
+    return observation.fault.needed_rollback
 
 
 def _apply_rto(result: ResultOfTest, observation: Observation, outage: Outage) -> ResultOfTest:

@@ -122,6 +122,11 @@ def test_an_outage_that_lasted_as_long_as_a_planned_fault_does_not_fail_the_rto(
     assert (test.verdict, test.recovery_time, test.needed_rollback) == ("held", 6.4, True)
 
 
+def test_an_outage_of_an_earlier_release_that_outlasted_its_fault_needed_the_rollback():
+    assert of_shop(Objectives(), "api -> db#down", Taken(failing=BOTH)).needed_rollback
+    assert not of_shop(Objectives(), "api -> db#down", Taken()).needed_rollback
+
+
 @pytest.mark.parametrize(("rpo", "verdict"), [(None, "violated"), (1, "violated"), (2, "held")])
 def test_a_lost_job_is_judged_by_the_rpo(rpo, verdict):
     def add_times(result):
