@@ -4,7 +4,7 @@ import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import cache
+from functools import cache, cached_property
 from typing import NamedTuple
 
 from apps import rights, sites
@@ -15,7 +15,7 @@ from apps.journeys.services import with_journeys
 from apps.rights import By
 from apps.runs.visibility.involved import Involved, of_services
 from apps.targets import access, guard_rails, hidden
-from apps.targets.applications import objectives
+from apps.targets.applications import members_of, objectives
 from apps.targets.documents import placement
 from apps.targets.models import Target
 from apps.targets.seen import seen_calls
@@ -32,6 +32,7 @@ from engine.target import Target as EngineTarget
 from engine.target.places import read_place
 
 ASK = "Ask an administrator."
+CHANGE_GUARD_RAILS = "An administrator can change its guard rails."
 
 
 class Planned(NamedTuple):
@@ -216,7 +217,7 @@ class _Scope:
         rows = [self._rows[name] for name in dict.fromkeys(names)]
         for row in rows:
             self._refuse_forbidden_service(row, document)
-        self._refuse_foreign_nodes(document)
+        self._refuse_forbidden_loss(document)
         if len({row.site for row in rows if row.site and row.local}) > 1:
             raise Refused(
                 f"{join([row.name for row in rows])} are controlled from different chaosboard hosts, so "
@@ -224,13 +225,22 @@ class _Scope:
                 "Use a remote driver.",
             )
 
-    def _refuse_foreign_nodes(self, document: Json) -> None:
-        """Raises Refused if a lost zone or host also has nodes of a dependency that the user may not see."""
+    def _refuse_forbidden_loss(self, document: Json) -> None:
+        """Raises Refused if guard rails forbid losing a zone or host, or a service that the user may not see is there."""
         words = (word for step in planning.read_faults(document["faults"]) for word in step.fault.nodes)
         for place in filter(None, map(read_place, words)):
-            for other in (needed for row in self.rows for needed in row.depends_on.all()):
-                if other.pk not in self._seen and place.nodes_of(other.to_engine()):
-                    raise Refused(f"Can't lose {place}: {other.name} belongs to another team.", ASK)
+            if why := guard_rails.why_not_allowed("lose", self._entry.environment):
+                raise Refused(why, CHANGE_GUARD_RAILS)
+            for key, other in self._hidden_services.items():
+                if place.nodes_of(other):
+                    raise Refused(f"Can't lose {place}: {hidden.neutral(key)} belongs to another team.", ASK)
+
+    @cached_property
+    def _hidden_services(self) -> dict[int, EngineTarget]:
+        """The dependencies and the application's other services that the user may not see, by their keys."""
+        needed = {other.pk for row in self.rows for other in row.depends_on.all()}
+        keys = (needed | members_of(self._entry.pk)) - set(self._seen)
+        return {row.pk: row.to_engine() for row in complete().filter(pk__in=keys)}
 
     def _refuse_forbidden_service(self, row: Target, document: Json) -> None:
         """Raises Refused if roles, environments, guard rails or privileges forbid a step's faults on this service."""
@@ -239,7 +249,7 @@ class _Scope:
         refuse_other_environment(row, self._entry)
         faults = planning.read_faults(document["faults"])
         if problems := guard_rails.problems(Experiment("", row.name, (), faults), row.environment):
-            raise Refused(problems[0].message, "An administrator can change its guard rails.")
+            raise Refused(problems[0].message, CHANGE_GUARD_RAILS)
         if unlisted := self._privilege_problems(row.name):
             raise Refused(f"{unlisted[0].message}.")
 

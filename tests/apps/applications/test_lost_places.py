@@ -118,6 +118,26 @@ def test_the_zones_of_another_team_are_neither_lost_nor_shown(zones, shop):
     assert [step["title"] for step in assessment.plan["steps"]] == ["Zone b is lost"]
 
 
+def test_a_zone_with_a_worker_of_another_team_is_not_planned(zones, shop):
+    db = Target.objects.get(name="db")
+    worker = Target.objects.create(
+        name="billing", kind="worker", environment=db.environment, team=Team.objects.create(name="red")
+    )
+    worker.depends_on.add(db)
+    Node.objects.create(target=worker, name="billing-n1", address="127.0.0.1:7999", zone="a")
+    plan = running.prepare(zones, factories.user("bob")).plan
+    assert [step.title for step in plan.steps] == ["Zone b is lost"]
+    reason = f"Can't lose zone a: hidden-service-{worker.pk} belongs to another team."
+    assert [gap.reason for gap in plan.not_tested] == [reason]
+
+
+def test_guard_rails_that_allow_only_kill_keep_a_loss_out_of_the_plan(zones):
+    Environment.objects.update(allowed_faults=["kill"])
+    plan = running.prepare(zones, "ada").plan
+    assert not plan.steps
+    assert "doesn't allow lose" in plan.not_tested[0].reason
+
+
 def test_an_approval_covers_the_zones_of_each_service(zones, shop):
     Environment.objects.update(confirmation="approval")
     shop.refresh_from_db()
