@@ -12,6 +12,7 @@ from apps.experiments.models import Experiment, ExperimentVersion
 from apps.journeys import surroundings
 from apps.targets import hidden, uses
 from apps.targets.dependencies import dependencies
+from apps.targets.documents import lost_places
 from apps.targets.models import Environment, Target
 from apps.targets.services import Change, remembered
 from engine.errors import BadInput, EngineError
@@ -83,8 +84,12 @@ def _find_problem(version: ExperimentVersion, target: Target) -> str:
 
 
 def _hide_other_teams(message: str, version: ExperimentVersion, target: Target) -> str:
-    """The engine's message may name any service of the document, or its nodes."""
-    named = Target.objects.filter(pk__in=version.service_keys.values())
+    """The engine's message may name any service of the document, or its nodes.
+
+    For a lost zone or host, it may name the zones and hosts of the whole application.
+    """
+    around = lost_places.keys_around(target) if "places" in version.references else set()
+    named = Target.objects.filter(pk__in={*version.service_keys.values(), *around})
     if any(team != target.team_id for team in named.values_list("team", flat=True)):
         return "It no longer fits its services."
     return message

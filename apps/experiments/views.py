@@ -24,6 +24,7 @@ from engine.errors import BadInput, EngineError, Problem, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import plugins
 from engine.experiment.documents import ExperimentDocument
+from engine.experiment.search import why_not_searchable
 from engine.formats.text import document_changes
 from engine.inspection import catalogue
 
@@ -89,6 +90,7 @@ def detail(request: HttpRequest, pk: int) -> HttpResponse:
         "versions": experiment.versions.all()[:50],
         "runs": experiment.runs[:20],
         "service": service,
+        "is_searchable": version is not None and _is_searchable(version),
         **_plan(version, service and (named(service.name, service.environment.name) or service)),
     }
     return render(request, "experiments/detail.html", context)
@@ -99,6 +101,14 @@ def _asked_version(request: HttpRequest, experiment: Experiment) -> ExperimentVe
     if number := request.GET.get("version", ""):
         return get_object_or_404(experiment.versions, number=newer_versions.read_number(number) or 0)
     return experiment.current
+
+
+def _is_searchable(version: ExperimentVersion) -> bool:
+    try:
+        faults = Definition.from_dict(version.document).faults
+    except BadInput:
+        return False
+    return bool(faults) and not why_not_searchable(faults)
 
 
 def _plan(version: ExperimentVersion | None, target: Target | None) -> dict[str, object]:

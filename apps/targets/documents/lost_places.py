@@ -10,6 +10,7 @@ from apps.targets.models import Target
 from apps.targets.names import keys_in
 from engine.experiment import losses
 from engine.formats.json_object import Json
+from engine.target import Node
 from engine.target import Target as EngineTarget
 from engine.target.places import Place
 
@@ -34,11 +35,23 @@ def find_members(document: Json, environment: str) -> Members:
 def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
     """Returns the services that a loss may hit, for the reader. Hidden ones count only where they have a node."""
     lost, names = list(places), _neutral_names()
-    return [
-        EngineTarget(names[key], service.nodes) if key in names else service
-        for key, service in _services_around(target.pk, target.environment.name).items()
-        if key not in names or any(place.nodes_of(service) for place in lost)
-    ]
+    found = []
+    for key, service in _services_around(target.pk, target.environment.name).items():
+        if key not in names:
+            found.append(service)
+        elif nodes := tuple(_stand_in(place) for place in lost if place.nodes_of(service)):
+            found.append(EngineTarget(names[key], nodes))
+    return found
+
+
+def _stand_in(place: Place) -> Node:
+    """Returns a node that tells nothing about a hidden service, except that it has a node in this place."""
+    return Node("", "", zone=place.name) if place.kind == "zone" else Node("", "", machine=place.name)
+
+
+def keys_around(target: Target) -> set[int]:
+    """Returns the keys of all services whose nodes a loss in an experiment on the target may hit."""
+    return set(_services_around(target.pk, target.environment.name))
 
 
 def names_for_reader(members: Members) -> dict[str, list[str]]:

@@ -8,6 +8,7 @@ from django.test import Client
 from apps.accounts.models import Team
 from apps.accounts.roles import Role
 from apps.assessments.lists.joining import add_to_list
+from apps.experiments import validity
 from apps.experiments.models import Experiment
 from apps.experiments.services import export_experiment, save_experiment
 from apps.runs import services, transitions
@@ -17,7 +18,7 @@ from apps.runs.controls.approvals import ApprovalNeeded
 from apps.runs.models import Approval, Run
 from apps.schedules.models import Schedule
 from apps.schedules.services import save_schedule
-from apps.targets.models import Environment, Target
+from apps.targets.models import Environment, Node, Target
 from apps.targets.services import delete_target, save_target
 from engine.errors import BadInput, Refused
 from engine.formats.json_object import Json
@@ -149,6 +150,30 @@ def test_a_service_of_another_team_is_neither_hit_nor_named(lost: Experiment) ->
         page = eva.get(f"/experiments/{lost.pk}/{path}")
         assert (page.status_code, "ledger" in page.text) == (200, False), path
     assert not Run.objects.exists()
+
+
+def test_the_zones_of_another_team_are_not_suggested(lost: Experiment) -> None:
+    shop, books = (Team.objects.create(name=name) for name in ("shop", "books"))
+    place("ledger", "a", "vault", "vault")
+    Target.objects.update(team=shop)
+    Target.objects.filter(name="ledger").update(team=books)
+    faults = [{"at": f"{i}m", "for": "5s", "lose": {"zone": zone}} for i, zone in enumerate("ax")]
+    body = DOCUMENT | {"name": "copy", "faults": faults}
+    answer = member("eva", shop=Role.OWNER).post("/api/v1/experiments", body, content_type="application/json")
+    assert "No node is in zone x. Choose from: a, b." in answer.text
+
+
+def test_its_problem_names_no_zone_of_another_team(lost: Experiment) -> None:
+    Target.objects.filter(name="ledger").update(team=Team.objects.create(name="books"))
+    Node.objects.filter(zone="a").update(zone="b")
+    validity.check([Experiment.objects.get()])
+    assert Experiment.objects.get().problem == "It no longer fits its services."
+
+
+def test_its_page_offers_no_search(lost: Experiment, admin_client: Client) -> None:
+    kill = save_experiment(DOCUMENT | {"name": "kill", "faults": [{"for": "5s", "kill": {}}]}, by="root")
+    assert "Weakest point" in admin_client.get(kill.get_absolute_url()).text
+    assert "Weakest point" not in admin_client.get(lost.get_absolute_url()).text
 
 
 def test_a_store_that_moves_in_needs_consent_and_stops_the_schedule(
