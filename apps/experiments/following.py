@@ -41,7 +41,10 @@ def follow_names(experiment: Experiment, by: str = "chaosboard") -> ExperimentVe
             text=_rewrite_text(before) or dump(document),
             created_by=by,
         )
-        lost = [lost_places.without_names(one.references.get("places", {})) for one in (before, after)]
+        lost = [
+            (lost_places.without_names(keys.get("places", {})), keys.get("whole"))
+            for keys in (before.references, after.references)
+        ]
         for follow in ON_RENAME if lost[0] == lost[1] else ON_MOVE:
             follow(before, after)
     return after
@@ -53,11 +56,12 @@ def _is_current(version: ExperimentVersion) -> bool:
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
 def has_moved(version: ExperimentVersion) -> bool:
-    """Returns whether other services than the version knows have a node now in a zone or host that it loses."""
-    if not (known := version.references.get("places")):
+    """Returns whether a service has entered or left a zone or host that the version loses, in part or as a whole."""
+    if "places" not in version.references:
         return False
     environment = version.experiment.target.environment.name
-    return bool(lost_places.find_members(version.followed().document, environment) != known)
+    present = lost_places.find_lost_services(version.followed().document, environment)
+    return any(present.get(key) != version.references.get(key) for key in ("places", "whole"))
 
 
 def present_text(version: ExperimentVersion) -> str:

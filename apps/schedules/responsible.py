@@ -69,6 +69,8 @@ def stop_at_new_risk(before: ExperimentVersion, after: ExperimentVersion) -> Non
     joined = {row.name for row in after.fault_services.all() if row.target_id not in known}
     if not any(target.pk in own.values() for own in before.references.get("places", {}).values()):
         joined.add(target.name)
+    newly_whole = {*after.references.get("whole", ())} - {*before.references.get("whole", ())}
+    joined |= set(Target._base_manager.filter(pk__in=newly_whole).values_list("name", flat=True))
     risks = risk.risks_to_confirm(outgoing.bound(after.to_engine(), target), target)
     if any(found.store.name in joined for found in risks):
         for schedule in schedules:

@@ -19,17 +19,26 @@ Members = dict[
 ]  # by a selection such as `zone:a`, the keys of the services by their names
 
 
-def find_members(document: Json, environment: str) -> Members:
-    """Returns the services of all teams that have a node now in each place that the document loses."""
+def find_lost_services(document: Json, environment: str) -> Json:
+    """Returns the services of all teams that the document's losses hit now, as a version's references keep them.
+
+    `places` are the `Members`, and `whole` are the keys of the services that have no node outside one of the places.
+    """
     if not (places := losses.open_places(document.get("faults") or ())):
         return {}
     with everything():
         target = keys_in(environment, [document["target"]]).get(document["target"])
     services = _services_around(target, environment) if target else {}
-    return {
+    members = {
         place.word: {service.name: key for key, service in services.items() if place.nodes_of(service)}
         for place in places
     }
+    whole = [
+        key
+        for key, service in services.items()
+        if any(0 < len(place.nodes_of(service)) == len(service.nodes) for place in places)
+    ]
+    return {"places": members, "whole": sorted(whole)}
 
 
 def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:

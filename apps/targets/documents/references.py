@@ -59,8 +59,7 @@ def find_keys(document: Json, environment: str) -> Keys:
 
 def with_places(keys: Keys, document: Json, environment: str) -> Keys:
     """Adds the services that have a node now in a zone or on a host that the document loses."""
-    members = lost_places.find_members(document, environment)
-    return {**keys, "places": members} if members else keys
+    return {**keys, **lost_places.find_lost_services(document, environment)}
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any

@@ -191,6 +191,15 @@ def test_a_store_that_moves_in_needs_consent_and_stops_the_schedule(
     assert not Run.objects.exists()
 
 
+def test_a_store_whose_last_node_moves_in_stops_the_schedule(lost: Experiment) -> None:
+    place("ledger", "a", "b", "b", kind="postgres")
+    schedule = save_schedule({"experiment": "Zone a", "cron": "0 * * * *"}, by="root")
+    for zones, is_enabled in (("aab", True), ("aaa", False)):
+        place("ledger", *zones, kind="postgres")
+        schedule.refresh_from_db()
+        assert schedule.enabled is is_enabled
+
+
 def test_the_editor_offers_the_zones_and_draws_one_fault(lost: Experiment, admin_client: Client) -> None:
     page = admin_client.get(f"/experiments/{lost.pk}/edit/")
     assert "Zone a is lost" in page.text
