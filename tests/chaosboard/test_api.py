@@ -293,7 +293,8 @@ def test_the_document_describes_every_door(client):
         for status, response in method["responses"].items()
         if int(status) != 204 and "content" not in response
     }
-    assert undescribed == {"/api/v1/runs/{pk}/report/{form}", "/api/v1/overview/report/{form}"}  # files
+    with_files = ("runs/{pk}", "overview", "applications/{pk}/recovery", "applications/signed/{pk}")
+    assert undescribed == {f"/api/v1/{each}/report/{{form}}" for each in with_files}
 
 
 def test_the_document_describes_the_result_of_a_run(client):

@@ -16,7 +16,7 @@ from apps.applications.models import RecoveryShare, SignedReport
 from apps.assessments.models import Assessment, Finding
 from apps.assessments.shared_links import create_link
 from apps.audit.models import Entry
-from apps.dashboard.overview import sharing
+from apps.dashboard.overview import Overview, sharing
 from apps.experiments.models import Experiment, ExperimentVersion
 from apps.histories.models import History
 from apps.journeys import services as journeys
@@ -143,7 +143,7 @@ def fill_every_list(user: Any) -> dict[str, int]:
         reports.share(run, 1, "ada")
         reports.note(run, name, "note", "ada")
         create_link(assessment, 1, "ada")
-        sharing.share(user, 7, 1)
+        sharing.share(user, Overview(), 1)
         period = {"entry": target, "first_day": now.date(), "last_day": now.date()}
         SignedReport.objects.create(**period, runs=[])
         RecoveryShare.objects.create(**period, ends_at=now)

@@ -13,7 +13,7 @@ from apps.accounts import teams
 from apps.accounts.models import Token
 from apps.accounts.roles import Role
 from apps.audit.models import Entry
-from apps.dashboard.overview import sharing
+from apps.dashboard.overview import Overview, sharing
 from apps.reports import services as reports
 from apps.runs.controls import approvals
 from apps.runs.models import Run
@@ -44,7 +44,7 @@ def paul() -> SimpleNamespace:
         experiment=experiment,
         schedule=save_schedule({"experiment": experiment, "cron": "0 3 * * *"}, by="paul"),
         report=reports.share(run, 7, "paul"),
-        overview=sharing.share(user, 7, 7),
+        overview=sharing.share(user, Overview(), 7),
     )
 
 

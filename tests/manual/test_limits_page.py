@@ -31,7 +31,7 @@ def limits() -> dict[str, list[float]]:
     workload = "engine.workloads.register.Register"
     journeys = "engine.experiment.journey_reader"
     shortest_downtime, longest_downtime = value("engine.experiment.objectives.RTO_RANGE")
-    formats = "engine.inspection.formats"
+    formats, renderer = "engine.inspection.formats", "apps.reports.files.rendering"
     return {
         "text of an experiment": [
             value(f"engine.formats.document.{name}") for name in ("MAX_CHARACTERS", "MAX_PARTS")
@@ -171,6 +171,12 @@ def limits() -> dict[str, list[float]]:
             value("engine.probes.http.MAX_REDIRECTS"),
             value("engine.wire.http_body.MAX_SKIMMED") / 2**20,
             value("engine.wire.http_body.MAX_SEARCHED") / 2**20,
+        ],
+        "PDFs of a web process": [
+            value(f"{renderer}.process.TIME_LIMIT") / 60,
+            value(f"{renderer}.__main__.MAX_MEMORY") / 2**30,
+            value(f"{renderer}.process.MAX_REQUESTS") - 1,
+            value(f"{renderer}.process.MAX_WAIT") / 60,
         ],
         "attachment": [settings.CHAOSBOARD_ATTACHMENT_LIMIT / 1e6],
         "uploaded operation history": [settings.CHAOSBOARD_HISTORY_LIMIT / 1e9],

@@ -16,7 +16,7 @@ from apps.targets.fields import Fields, Table
 OF_A_SERVICE = "id name label kind status is_down health health_text defects tested_at score url"
 TABLE: Table = {
     Overview: Fields(
-        "period label query is_past start end is_public has_all_changes q page services incidents status tiles "
+        "period days parameters label query is_past start end is_public has_all_changes q page services incidents status tiles "
         "changes all_changes_url changed_urls comparison listing applications objectives fix_first nothing_to_fix "
         "upcoming headline",
         signed_in="figures needs",

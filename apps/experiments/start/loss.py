@@ -27,7 +27,7 @@ class LossRecipe(Recipe):
 
     @property
     def kills(self) -> bool:
-        return bool(self.values["fault"] == "crash")
+        return bool(self.values["fault"] != "cut")
 
     @property
     def name(self) -> str:

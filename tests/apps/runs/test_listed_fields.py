@@ -105,7 +105,7 @@ def test_a_stored_alert_of_another_team_is_hidden(scene: Scene, as_blue: Client,
 @pytest.mark.slow
 def test_a_link_names_only_alerts_about_the_run_and_no_labels_or_receivers(scene: Scene):
     shown = by_link(alerted(scene, {"alertname": "Crimson", "instance": "payroll"}))
-    shown += read(Client(), sharing.share(scene.user, 7, 7).get_absolute_url())
+    shown += read(Client(), sharing.share(scene.user, Overview(), 7).get_absolute_url())
     assert "OrdersDown" in shown
     assert [word for word in ("Crimson", "payroll", "wiki.internal", "night-shift") if word in shown] == []
 
