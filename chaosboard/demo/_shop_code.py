@@ -44,7 +44,9 @@ def fix_double_charge(api: Target) -> Path:
     file = pid_files[0].parent / FOLDER / FILE
     try:
         workers = [
-            worker for each in pid_files for worker in psutil.Process(int(each.read_text())).children()
+            worker
+            for each in pid_files
+            for worker in psutil.Process(int(each.read_text(encoding="utf-8"))).children()
         ]
         if WITHOUT_KEY not in (code := file.read_text(encoding="utf-8")):
             raise Refused(f"Fix not made: {file} was edited.", "Fix it yourself, or restart the demo.")

@@ -93,7 +93,7 @@ def test_the_api_and_the_page_take_a_version_and_test_only_what_has_changed(shop
     assert '<property name="version" value="1.1" />' in FILES["junit"].content(latest)
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_the_command_continues_a_stored_assessment_and_writes_its_pdf(shop, status_of, tmp_path, capsys):
     partial = perform(services.begin(shop, CACHE_DOWN, by="ada"))
     assert status_of({}, "default/shop", "--continue", "--pdf", tmp_path / "shop.pdf") == 0
@@ -103,7 +103,7 @@ def test_the_command_continues_a_stored_assessment_and_writes_its_pdf(shop, stat
     assert f"/services/{shop.pk}/edit/" in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_the_terminal_writes_the_pdf_without_a_dashboard(tmp_path):
     state, file, pdf = tmp_path / "state", tmp_path / "app.yaml", tmp_path / "shop.pdf"
     node = {"address": "127.0.0.1:1", "driver": {"memory": {}}}

@@ -202,7 +202,7 @@ def test_a_signed_report_follows_its_service_and_outlives_it(url, shop, admin_cl
     assert [clients[name].post(revoke).status_code for name in ("red", "blue")] == [404, 302]
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 @pytest.mark.parametrize("is_signed", [False, True])
 def test_a_link_shows_no_responses_reasons_or_addresses_of_the_dashboard(url, admin_client, is_signed):
     services.accept(Finding.objects.first(), "planted-reason", "olga")

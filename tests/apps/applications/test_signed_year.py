@@ -26,6 +26,7 @@ def contents(report):
     return files | {"pdf": text_of_pdf(files["pdf"])}
 
 
+@pytest.mark.systems
 def test_a_signed_report_is_identical_at_the_end_of_the_year(shop):
     with moved_clock(year.START) as clock:
         team = year.Team(shop, clock, Random(0))

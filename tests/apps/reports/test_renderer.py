@@ -38,7 +38,7 @@ def render_words(words):
         return text_of(renderer.write_pdf()).strip()
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_one_call_returns_the_file_and_its_key_shows_the_steps(admin_client, monkeypatch):
     seen, report_step = [], progress.report_step
 
@@ -60,7 +60,7 @@ def test_one_call_returns_the_file_and_its_key_shows_the_steps(admin_client, mon
     assert {"weasyprint", "fontTools"} & sys.modules.keys() == set()
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_the_renderer_yields_to_runs_has_no_secrets_and_leaves_nothing(monkeypatch):
     monkeypatch.setenv("SECRET_KEY", "of the board")
     monkeypatch.setattr(process, "LIFETIME", 0.1)
@@ -98,7 +98,7 @@ def test_a_renderer_that_hangs_is_ended(admin_client, monkeypatch):
     assert "it took more than 0.2 s" in answer.text
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_each_waiting_request_gets_its_own_pdf_and_one_more_is_refused_at_once():
     with ThreadPoolExecutor(process.MAX_REQUESTS) as threads:
         with process.use_renderer():
@@ -133,7 +133,7 @@ def test_only_a_few_visitors_wait_for_a_shared_report(rf, monkeypatch):
         assert sorted(one.result().status_code for one in asked) == [200] * 6 + [503]
 
 
-@pytest.mark.slow
+@pytest.mark.systems
 def test_a_long_word_in_a_table_stays_on_the_page(monkeypatch):
     table = f"<table><tr><td><code>{'word' * 100}</code></td><td>last column</td></tr></table>"
     monkeypatch.setattr(pdf, "render_to_string", lambda *_: f'<body><div class="card">{table}</div></body>')
