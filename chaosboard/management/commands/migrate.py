@@ -8,8 +8,9 @@ from typing import Any
 
 from django.core.management.commands import migrate
 from django.db import connections
-from django.db.migrations import Migration, RunPython
+from django.db.migrations import Migration, RunPython, SeparateDatabaseAndState
 from django.db.migrations.executor import MigrationExecutor
+from django.db.migrations.operations.base import Operation
 from django.db.migrations.operations.fields import FieldOperation
 from django.db.migrations.operations.models import IndexOperation, ModelOperation
 from django.db.migrations.state import ProjectState
@@ -44,7 +45,14 @@ def _at_once(executor: MigrationExecutor) -> list[Migration]:
         return []
     migrations = [migration for migration, _ in executor.migration_plan(loader.graph.leaf_nodes())]
     operations = (operation for migration in migrations for operation in migration.operations)
-    return migrations if all(isinstance(operation, UNDERSTOOD) for operation in operations) else []
+    return migrations if all(map(_is_understood, operations)) else []
+
+
+def _is_understood(operation: Operation) -> bool:
+    changes_only_models = (
+        isinstance(operation, SeparateDatabaseAndState) and not operation.database_operations
+    )
+    return changes_only_models or isinstance(operation, UNDERSTOOD)
 
 
 def _create_tables(executor: MigrationExecutor, migrations: Sequence[Migration]) -> None:
