@@ -18,9 +18,15 @@ if __name__ == "__main__":
     network, state, *arguments = sys.argv[1:]
     far, turn = FarEnd(Path(state), entering(network, *HERE)), threading.Lock()
 
-    def post(host: str, message: Mapping[str, Any], seconds: float) -> Any:
+    def ask(message: Mapping[str, Any]) -> Any:
         with turn:
             return far.ask(**message)
+
+    def post(host: str, message: Mapping[str, Any], seconds: float) -> Any:
+        """As with the broker, the renewal of a lease does not wait for an injection that is under way."""
+        if seconds:
+            return ask(message)
+        return threading.Thread(target=ask, args=[message], daemon=True).start()
 
     agent.use(post)
     sys.exit(main(arguments))
