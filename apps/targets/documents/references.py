@@ -20,6 +20,7 @@ class Keys(TypedDict, total=False):
     services: dict[str, int | None]
     nodes: dict[str, dict[str, int]]
     places: lost_places.Members
+    whole: list[int]  # the services that have no node outside one of these places
 
 
 class Followed(NamedTuple):
@@ -59,7 +60,8 @@ def find_keys(document: Json, environment: str) -> Keys:
 
 def with_places(keys: Keys, document: Json, environment: str) -> Keys:
     """Adds the services that have a node now in a zone or on a host that the document loses."""
-    return {**keys, **lost_places.find_lost_services(document, environment)}
+    lost = lost_places.find_lost_services(document, environment)
+    return {**keys, "places": lost["places"], "whole": lost["whole"]} if lost else keys
 
 
 @everything()  # type: ignore[untyped-decorator]  # it returns Any
