@@ -24,7 +24,7 @@ MORE |= {"experiments:detail": 12, "experiments:edit": 9}  # the present names o
 MORE |= {"assessments:detail": 2, "experiments:templates": 1}  # its links, and the names in the environment
 MORE["map"] = 4  # the applications on the page, and which of their assessments count
 MORE[EXPORT] = 10  # each kind of row in the file
-MORE |= {"targets:delete": 10, "targets:edit": 13}  # each kind of row that can depend on a service
+MORE |= {"targets:delete": 11, "targets:edit": 13}  # each kind of row that can depend on a service
 WITH_APPLICATION = (
     "targets:detail",
     "experiments:detail",
