@@ -34,7 +34,7 @@ def why_not_whole(window: FaultWindow, parts: Sequence[FaultWindow]) -> str:
         return Reason(f"the nodes of {loss.place} were never down at the same time", Cause.CUT_SHORT)
     early = [each.began + int(each.ended_after * NS) for each in window.samplers if each.ended_after]
     began = _began_on_all(parts)
-    shared = max(0, min([window.ends, *early]) - began) / NS
+    shared = max(0, min([*(part.ends for part in parts), *early]) - began) / NS
     is_ended_by_condition = window.active_for is not None
     planned = (window.ends - began) / NS if is_ended_by_condition else window.planned
     if shared >= planned - min(MAX_SHORTFALL, planned / 2):
