@@ -12,7 +12,7 @@ from apps.targets.documents import lost_places, veiled_documents
 from apps.targets.models import Target
 from apps.targets.names import keys_in
 from apps.targets.services import named
-from engine.errors import Problem, Refused
+from engine.errors import BadInput, Problem, Refused
 from engine.experiment import Experiment as Definition
 from engine.experiment import losses
 
@@ -24,6 +24,9 @@ def with_lost_services(definition: Definition, target: Target) -> Definition:
     if not definition.has_open_loss:
         return definition
     places = losses.open_places(definition.to_document()["faults"])
+    for place in places:
+        if why := lost_places.why_shared(target, place):
+            raise BadInput([Problem("faults", why)])
     return definition.with_lost_services(lost_places.candidates(target, places))
 
 

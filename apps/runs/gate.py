@@ -20,6 +20,7 @@ from apps.runs.controls.halt import reconcile
 from apps.runs.injections import state_directory
 from apps.runs.models import Approval, Run
 from apps.targets import guard_rails
+from apps.targets.documents import lost_places
 from apps.targets.hidden import neutral
 from apps.targets.models import Target
 from engine import state as files
@@ -159,8 +160,12 @@ def _refuse_other_lost_services(version: ExperimentVersion) -> None:
     if following.has_moved(version):
         raise Refused("Nodes have moved to another zone or host since the request.", "Start it again.")
     for word, services in version.references.get("places", {}).items():
-        if not services and (place := read_place(word)):
+        if not (place := read_place(word)):
+            continue
+        if not services:
             raise Refused(place.refusal_for([]).message, "Edit the experiment.")
+        if why := lost_places.why_shared(version.experiment.target, place):
+            raise Refused(why)
 
 
 def _refuse_beyond_guard_rails(version: ExperimentVersion, target: Target) -> None:

@@ -53,6 +53,17 @@ def candidates(target: Target, places: Iterable[Place]) -> list[EngineTarget]:
     return found
 
 
+def why_shared(target: Target, place: Place) -> str:
+    """Returns why the place can't be lost as a whole, or "". No run hits a service of another environment."""
+    with everything():
+        members = Target.objects.filter(pk__in=in_applications_of([target.pk], needed_by()))
+        shared = [row.to_engine() for row in members.exclude(environment=target.environment)]
+    if not any(place.nodes_of(service) for service in shared):
+        return ""
+    reason = f"Can't lose {place}: a service of another environment has a node there."
+    return f"{reason} List the other services under `services`."
+
+
 def _stand_in(place: Place) -> Node:
     """Returns a node that tells nothing about a hidden service, except that it has a node in this place."""
     return Node("", "", zone=place.name) if place.kind == "zone" else Node("", "", machine=place.name)

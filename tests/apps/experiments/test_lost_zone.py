@@ -126,6 +126,14 @@ def test_guard_rails_apply(lost: Experiment, rail: Json, error: str) -> None:
         services.request_run(Experiment.objects.get())
 
 
+def test_a_zone_with_a_shared_service_of_another_environment_is_refused(lost: Experiment) -> None:
+    Target.objects.filter(name="ledger").update(environment=Environment.objects.create(name="shared"))
+    with pytest.raises(Refused, match="another environment has a node there"):
+        services.request_run(Experiment.objects.get())
+    faults = [{"for": "5s", "lose": {"zone": "a", "services": ["shop"]}}]
+    assert save_experiment(DOCUMENT | {"name": "only shop", "faults": faults}, by="root")
+
+
 def test_the_extensions_of_all_parts_count_against_the_longest_duration(lost: Experiment) -> None:
     Environment.objects.update(max_duration=10)
     run = transitions.claim(services.request_run(lost).pk)
