@@ -24,7 +24,7 @@ class Patience:
             self._suspended.clear()
 
     def timeout(self, seconds: float) -> "_Timeout":
-        """As `asyncio.timeout`, for `with`. While patience is on, a late block runs to its end, and raises then."""
+        """Works like `asyncio.timeout`. While patience is on, a late block runs to its end, and raises then."""
         task = asyncio.current_task()
         assert task
         key, work = (task.get_loop(), seconds), Timed(now_ns(), task)

@@ -36,7 +36,7 @@ def has_chart(finding: Finding) -> bool:
 def drawings(
     findings: Iterable[Finding], most: int = MAX_CHARTS, *, is_public: bool = False
 ) -> dict[str, Drawing]:
-    """By the key of each finding whose run still has its events."""
+    """Returns the chart of each finding whose run still has its events, by the finding's key."""
     first = [finding for finding in findings if finding.run.isdecimal() and has_chart(finding)][:most]
     runs = Run.objects.select_related("version__experiment", "target__environment").in_bulk(
         {f.run for f in first}
