@@ -76,6 +76,14 @@ def status(process: Identity) -> str:
     return "gone" if word in (psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD) else str(word)
 
 
+def has_ended(process: Identity) -> bool:
+    """Whether all threads have ended. Until then even a zombie keeps its ports and locks."""
+    with contextlib.suppress(Unreachable, psutil.Error):
+        if identity(process["pid"]) == process and psutil.Process(process["pid"]).num_threads() > 1:
+            return False
+    return status(process) == "gone"
+
+
 def is_frozen(pid: int) -> bool:
     """Whether the control group of the process is frozen, as by `docker pause` or `systemctl freeze`."""
     with contextlib.suppress(OSError):

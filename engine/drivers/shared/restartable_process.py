@@ -49,7 +49,7 @@ class RestartableProcess(FoundProcess):
         for process in captured["family"]:
             processes.send(process, SIGNALS[signal])
         wait_until(
-            lambda: all(status(process) == "gone" for process in captured["family"]),
+            lambda: all(map(processes.has_ended, captured["family"])),
             processes.KILL_TIMEOUT if signal == "KILL" else processes.SIGNAL_TIMEOUT,
         )
 
