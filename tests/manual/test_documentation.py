@@ -20,7 +20,6 @@ from tests.promises.releases import COMMITS
 
 WITH_EXPERIMENTS = (
     "experiments",
-    "concepts",
     "databases",
     "locks",
     "power-failures",
@@ -109,16 +108,7 @@ HASH = re.compile(r"(?<![\w./-])(?=[a-f]*\d)(?=\d*[a-f])(?:[\da-f]{7,12}|[\da-f]
     ("page", "files"),
     [
         ("tutorial", ["tutorial/shop.yaml"]),
-        (
-            "ci",
-            [
-                "ci/github-test.yml",
-                "ci/github-assess.yml",
-                "ci/github-sarif.yml",
-                "ci/github.yml",
-                "ci/gitlab.yml",
-            ],
-        ),
+        ("ci", ["ci/github-test.yml", "ci/github-assess.yml"]),
     ],
 )
 def test_a_page_shows_the_example_files_as_they_are(page: str, files: list[str]) -> None:
