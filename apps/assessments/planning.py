@@ -231,15 +231,20 @@ class _Scope:
         for place in filter(None, map(read_place, words)):
             if why := guard_rails.why_not_allowed("lose", self._entry.environment):
                 raise Refused(why, CHANGE_GUARD_RAILS)
-            for key, other in self._hidden_services.items():
-                if place.nodes_of(other):
-                    raise Refused(f"Can't lose {place}: {hidden.neutral(key)} belongs to another team.", ASK)
+            for key, other in self._services_beyond.items():
+                if not place.nodes_of(other):
+                    continue
+                if key in self._seen:
+                    raise Refused(
+                        f"Can't lose {place}: {other.name} is behind a service of another team.", ASK
+                    )
+                raise Refused(f"Can't lose {place}: {hidden.neutral(key)} belongs to another team.", ASK)
 
     @cached_property
-    def _hidden_services(self) -> dict[int, EngineTarget]:
-        """The dependencies and the application's other services that the user may not see, by their keys."""
+    def _services_beyond(self) -> dict[int, EngineTarget]:
+        """Returns the application's services that the user may not see, and those behind them, by their keys."""
         needed = {other.pk for row in self.rows for other in row.depends_on.all()}
-        keys = (needed | members_of(self._entry.pk)) - set(self._seen)
+        keys = (needed | members_of(self._entry.pk)) - {row.pk for row in self.rows}
         return {row.pk: row.to_engine() for row in complete().filter(pk__in=keys)}
 
     def _refuse_forbidden_service(self, row: Target, document: Json) -> None:

@@ -166,6 +166,8 @@ def _refuse_other_lost_services(version: ExperimentVersion) -> None:
             raise Refused(place.refusal_for([]).message, "Edit the experiment.")
         if why := lost_places.why_shared(version.experiment.target, place):
             raise Refused(why)
+        if why := lost_places.why_places_unknown(version.experiment.target, place):
+            raise Refused(why, "Resume its monitoring.")
 
 
 def _refuse_beyond_guard_rails(version: ExperimentVersion, target: Target) -> None:

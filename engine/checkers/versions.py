@@ -143,7 +143,7 @@ class VersionOrder:
         differs = same & (value != np.roll(value, 1)) & is_read
         self.wrong[c.key[rows[written_twice | differs]]] = True
         for i in np.flatnonzero(written_twice)[:MAX_FINDINGS].tolist():
-            why = f"two writes both got version {self._version_name(int(rows[i]))}"
+            why = f"two writes both got {self._version_name(int(rows[i]))}"
             self._violate("one version twice", why, [int(rows[i - 1]), int(rows[i])])
         for i in np.flatnonzero(differs)[:MAX_FINDINGS].tolist():
             why = f"{self._version_name(int(rows[i]))} has two values"

@@ -64,6 +64,18 @@ def why_shared(target: Target, place: Place) -> str:
     return f"{reason} List the other services under `services`."
 
 
+def why_places_unknown(target: Target, place: Place) -> str:
+    """Returns why a service may have moved into the place unnoticed, or "". Only monitoring follows a selector."""
+    around = _services_around(target.pk, target.environment.name)
+    spared = [key for key, service in around.items() if not place.nodes_of(service)]
+    with everything():
+        paused = Target.objects.filter(pk__in=spared, paused=True).exclude(selector={}).first()
+    if not paused:
+        return ""
+    name = paused.name if paused.team_id == target.team_id else hidden.neutral(paused.pk)
+    return f"Can't lose {place}: monitoring of {name} is paused, so its nodes may have moved there."
+
+
 def _stand_in(place: Place) -> Node:
     """Returns a node that tells nothing about a hidden service, except that it has a node in this place."""
     return Node("", "", zone=place.name) if place.kind == "zone" else Node("", "", machine=place.name)

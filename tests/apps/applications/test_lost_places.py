@@ -131,6 +131,24 @@ def test_a_zone_with_a_worker_of_another_team_is_not_planned(zones, shop):
     assert [gap.reason for gap in plan.not_tested] == [reason]
 
 
+def test_a_zone_with_an_own_service_behind_one_of_another_team_is_not_planned(zones, shop):
+    def add_service(name, zone, **more):
+        row = Target.objects.create(name=name, kind="http", environment=shop.environment, **more)
+        Node.objects.create(
+            target=row, name=f"{name}-n1", address=f"127.0.0.1:{7900 + row.pk % 100}", zone=zone
+        )
+        return row
+
+    gateway = add_service("gateway", "c", team=Team.objects.create(name="red"))
+    shop.depends_on.add(gateway)
+    gateway.depends_on.add(add_service("billing", "a", team=shop.team))
+    plan = running.prepare(zones, factories.user("bob")).plan
+    assert [step.title for step in plan.steps] == ["Zone b is lost"]
+    assert "Can't lose zone a: billing is behind a service of another team." in [
+        gap.reason for gap in plan.not_tested
+    ]
+
+
 def test_guard_rails_that_allow_only_kill_keep_a_loss_out_of_the_plan(zones):
     Environment.objects.update(allowed_faults=["kill"])
     plan = running.prepare(zones, "ada").plan

@@ -134,6 +134,14 @@ def test_a_zone_with_a_shared_service_of_another_environment_is_refused(lost: Ex
     assert save_experiment(DOCUMENT | {"name": "only shop", "faults": faults}, by="root")
 
 
+def test_a_zone_is_refused_while_a_paused_service_may_have_moved_there(lost: Experiment) -> None:
+    Target.objects.filter(name="cache").update(paused=True, selector={"process": {"name": "redis-server"}})
+    with pytest.raises(Refused, match="monitoring of cache is paused"):
+        services.request_run(Experiment.objects.get())
+    Target.objects.filter(name="cache").update(selector={})
+    assert services.request_run(Experiment.objects.get())
+
+
 def test_the_extensions_of_all_parts_count_against_the_longest_duration(lost: Experiment) -> None:
     Environment.objects.update(max_duration=10)
     run = transitions.claim(services.request_run(lost).pk)

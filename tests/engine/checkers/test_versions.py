@@ -158,6 +158,7 @@ def test_each_violation_is_named_with_the_operations_and_versions_that_show_it(g
     judgement = Versions("cas-register").check(history(*given))
     assert (judgement.verdict, judgement.findings[0]["kind"]) == (Verdict.VIOLATED, kind)
     assert all("version" in op for op in judgement.findings[0]["operations"])
+    assert "version version" not in str(judgement.findings)
 
 
 def test_an_answer_without_a_version_is_not_judged() -> None:
