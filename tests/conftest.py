@@ -1,6 +1,5 @@
 """Fixtures for all tests, what they are marked by, and how they are spread over processes."""
 
-import gc
 import os
 import shutil
 import sys
@@ -20,6 +19,7 @@ from tests.support.harness.root import needs_root
 os.environ[crash.STRICT] = "1"  # also for the processes that tests start
 
 pytest_plugins = [
+    "tests.support.harness.collection",
     "tests.support.harness.costs",
     "tests.support.harness.hangs",
     "tests.support.harness.quick",
@@ -193,7 +193,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> Generator[None, N
     _keep_hypothesis_out_of_the_source()
     yield  # pytest-django moves the tests with a database to the front
     items.sort(key=_rank)
-    gc.freeze()  # all modules and tests are loaded, and stay
 
 
 def _keep_hypothesis_out_of_the_source() -> None:

@@ -34,6 +34,7 @@ from engine.judge.result import Result
 from engine.records.verdict import Verdict
 from tests.apps.assessments.conftest import client_of
 from tests.support.rows import factories, stored_assessments
+from tests.support.rows.snapshots import Snapshot
 
 pytestmark = [pytest.mark.django_db(transaction=True), pytest.mark.usefixtures("sent")]
 ONE_STEP = Options(only=("all -> cache#down",), allow_data_loss=True)
@@ -259,7 +260,7 @@ REASONS = {
     lost_role: Rule("olga lacks the role Operator", WAYS - {command}),
     schedule_turned_off: Rule("schedule was turned off", set()),  # this refuses only a run that still waits
     long_wait: Rule("waited in the queue", WAYS),
-    restored_backup: Rule("restore", WAYS),
+    restored_backup: Rule("restore", WAYS),  # comes last, since no snapshot takes it back
 }
 
 
@@ -276,10 +277,17 @@ def by_name(functions):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("reason", by_name(REASONS))
 @pytest.mark.parametrize("way", by_name(WAYS))
-def test_the_gate_decides_just_before_the_fault(team, way, reason):
+def test_the_gate_decides_just_before_the_fault(team, way, tmp_path_factory):
     way(team)
+    requested = Snapshot(tmp_path_factory.mktemp("requested"))
+    for reason in REASONS:
+        requested.restore()
+        team.olga = User.objects.get(username="olga")
+        assert_gate_decides(team, way, reason)
+
+
+def assert_gate_decides(team, way, reason):
     run, rule, injected = Run.objects.get(state="queued"), REASONS[reason], []
     services.execute(run.pk, partial(perform, injected, partial(reason, team)))
     run.refresh_from_db()
