@@ -20,3 +20,6 @@ globals().update({name: value for name, value in vars(_board).items() if name.is
 
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 WHITENOISE_AUTOREFRESH = True  # or the client of each test would list all of static/ first
+
+if "sqlite" in _board.DATABASES["default"]["ENGINE"]:  # the tests repeat more than the usual 128 statements
+    _board.DATABASES["default"]["OPTIONS"]["cached_statements"] = 4000

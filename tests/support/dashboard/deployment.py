@@ -33,7 +33,7 @@ class Deployment:
 
     def run(self, code: str) -> str:
         """What `code` prints in a process of its own, with the models loaded."""
-        setup = "import django; django.setup(); "
+        setup = "import gc; gc.set_threshold(30_000); import django; django.setup(); "
         environ = {**self.environ, "DJANGO_SETTINGS_MODULE": "chaosboard.settings"}
         return subprocess.check_output(
             [sys.executable, "-c", setup + code], cwd=self.version, env=environ, text=True

@@ -74,10 +74,10 @@ class Scene:
         return {"name": "files", "kind": "http", "nodes": [node]}
 
     def write(self, record: str) -> None:
-        httpx.post(f"http://127.0.0.1:{self.port}/{record}").raise_for_status()
+        httpx.post(f"http://127.0.0.1:{self.port}/{record}", verify=False).raise_for_status()
 
     def records(self) -> list[str]:
-        return httpx.get(f"http://127.0.0.1:{self.port}/").text.split()
+        return httpx.get(f"http://127.0.0.1:{self.port}/", verify=False).text.split()
 
     def beside(self) -> list[str]:
         """What else is named after the data directory."""

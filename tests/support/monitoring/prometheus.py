@@ -54,7 +54,7 @@ class Monitoring:
 
 def _says(url: str, text: str) -> bool:
     with suppress(httpx.TransportError):
-        return text in httpx.get(url, timeout=DEADLINE, trust_env=False).text
+        return text in httpx.get(url, timeout=DEADLINE, trust_env=False, verify=False).text
     return False
 
 

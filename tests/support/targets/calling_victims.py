@@ -85,7 +85,9 @@ class Direct(Single):
 
     def _calls(self) -> bool:
         with suppress(httpx.HTTPError):
-            return httpx.get(f"http://127.0.0.1:{self.port}/", trust_env=False).status_code == 200
+            return (
+                httpx.get(f"http://127.0.0.1:{self.port}/", trust_env=False, verify=False).status_code == 200
+            )
         return False
 
 

@@ -172,7 +172,7 @@ class Logbook(Written):
         return [*environ, *trusting, sys.executable, "-c", LOGBOOK, str(self.port), f"https://{to}/"]
 
     def write(self, entry: str) -> None:
-        httpx.get(f"http://127.0.0.1:{self.port}/{entry}", trust_env=False).raise_for_status()
+        httpx.get(f"http://127.0.0.1:{self.port}/{entry}", trust_env=False, verify=False).raise_for_status()
 
     def entries(self) -> set[str]:
         return set((self.folder / "book").read_text().split())

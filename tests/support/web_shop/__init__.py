@@ -104,7 +104,10 @@ def _start_application(folder: Path, port: dict[str, int], fixed: bool) -> None:
 
     def answer() -> bool:
         with suppress(httpx.TransportError):
-            return all(httpx.get(f"http://127.0.0.1:{port[name]}/products").is_success for name in NAMES[:3])
+            return all(
+                httpx.get(f"http://127.0.0.1:{port[name]}/products", verify=False).is_success
+                for name in NAMES[:3]
+            )
         return False
 
     until(answer)
