@@ -1,44 +1,43 @@
 """CSV that people open in a spreadsheet, which would run some texts as formulas."""
 
 import csv
-from collections.abc import Iterable
-from typing import Any, Protocol
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
 
-from django.http import StreamingHttpResponse
+from django.http import HttpResponse, HttpResponseBase, StreamingHttpResponse
 
-FORMULA_SIGNS = "=+-@＝＋－＠"
+MEDIA = "text/csv; charset=utf-8"
+FORMULA_SIGNS = frozenset("=+-@＝＋－＠")
+CONTROL_SIGNS = frozenset("\t\r\n")
+
+Content = bytes | Iterator[bytes]  # of a file: the whole, or lines that are made while they are read
 
 
 class Echo:
     """A file that gives each line back to whoever writes it."""
 
-    def write(self, line: str) -> str:
-        return line
+    def write(self, line: str) -> bytes:
+        return line.encode()
 
 
-class Output(Protocol):
-    def write(self, text: str, /) -> Any: ...
+def format_rows(rows: Iterable[Iterable[Any]]) -> Iterator[bytes]:
+    """Yields a line for each row. A text that would be run gets a quote in front."""
+    writer = csv.writer(Echo())
+    for row in rows:
+        yield writer.writerow([_quote_formula(cell) if isinstance(cell, str) else cell for cell in row])
 
 
-class Sheet:
-    """Writes rows; a text that would be run gets a quote in front."""
-
-    def __init__(self, out: Output) -> None:
-        self._writer: Any = csv.writer(out)
-
-    def row(self, cells: Iterable[Any]) -> Any:
-        return self._writer.writerow(map(_cell, cells))
+def _quote_formula(text: str) -> str:
+    return f"'{text}" if text[:1] in CONTROL_SIGNS or text.lstrip()[:1] in FORMULA_SIGNS else text
 
 
-def _cell(value: Any) -> Any:
-    if isinstance(value, str) and (value[:1] in {*"\t\r\n"} or value.lstrip()[:1] in {*FORMULA_SIGNS}):
-        return f"'{value}"
-    return value
+def download(name: str, content: Content, media: str = MEDIA) -> HttpResponseBase:
+    """Returns a file for the browser to save. Lines are sent while they are read."""
+    response = HttpResponse if isinstance(content, bytes) else StreamingHttpResponse
+    return response(content, media, headers={"Content-Disposition": f'attachment; filename="{name}"'})
 
 
-def download(name: str, rows: Iterable[Iterable[Any]]) -> StreamingHttpResponse:
-    """Rows as a file, sent while they are read."""
-    sheet = Sheet(Echo())
-    response = StreamingHttpResponse(map(sheet.row, rows), content_type="text/csv; charset=utf-8")
-    response["Content-Disposition"] = f'attachment; filename="{name}"'
-    return response
+def save_file(path: Path, content: Content) -> None:
+    with path.open("wb") as file:
+        file.writelines([content] if isinstance(content, bytes) else content)

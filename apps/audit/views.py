@@ -4,7 +4,7 @@ from itertools import chain
 from typing import Any
 
 from django.db.models import QuerySet
-from django.http import HttpRequest, HttpResponse, QueryDict, StreamingHttpResponse
+from django.http import HttpRequest, HttpResponse, HttpResponseBase, QueryDict
 from django.shortcuts import render
 from django.views.decorators.http import require_safe
 
@@ -12,7 +12,7 @@ from apps import paging
 from apps.audit.log import plain
 from apps.audit.models import Entry
 from apps.rows import in_batches
-from apps.spreadsheet import download
+from apps.spreadsheet import download, format_rows
 
 COLUMNS = (
     "time",
@@ -44,9 +44,9 @@ def index(request: HttpRequest) -> HttpResponse:
 
 
 @require_safe
-def export(request: HttpRequest) -> StreamingHttpResponse:
+def export(request: HttpRequest) -> HttpResponseBase:
     found = paging.matching(entries(request.GET), paging.search_text(request.GET.get("q", "")), *SEARCHED)
-    return download("audit-log.csv", rows(found))
+    return download("audit-log.csv", format_rows(rows(found)))
 
 
 def entries(asked: QueryDict) -> QuerySet[Entry]:

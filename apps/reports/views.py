@@ -6,12 +6,19 @@ from collections.abc import Callable
 from django.contrib import messages
 from django.contrib.auth.decorators import login_not_required
 from django.core.cache import cache
-from django.http import Http404, HttpRequest, HttpResponse, JsonResponse, StreamingHttpResponse
+from django.http import (
+    Http404,
+    HttpRequest,
+    HttpResponse,
+    HttpResponseBase,
+    JsonResponse,
+    StreamingHttpResponse,
+)
 from django.shortcuts import get_object_or_404, redirect, render
 from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST
 
-from apps import uploads
+from apps import spreadsheet, uploads
 from apps.links import add_privacy_headers
 from apps.reports import _live, contents, services
 from apps.reports import page as _page
@@ -96,7 +103,7 @@ def report_json(request: HttpRequest, pk: int) -> HttpResponse:
 
 
 @require_GET
-def export(request: HttpRequest, pk: int, form: str) -> HttpResponse:
+def export(request: HttpRequest, pk: int, form: str) -> HttpResponseBase:
     """Downloads the report of a finished run in the file format `form`."""
     run = get_object_or_404(ALL, pk=pk)
     if not run.done:
@@ -104,7 +111,7 @@ def export(request: HttpRequest, pk: int, form: str) -> HttpResponse:
     return _download_report(request, run, form)
 
 
-def _download_report(request: HttpRequest, run: Run, form: str) -> HttpResponse:
+def _download_report(request: HttpRequest, run: Run, form: str) -> HttpResponseBase:
     """Returns the report as a download in the file format `form`, or an error page if it can't be exported."""
     if form not in FORMATS:
         raise Http404
@@ -113,8 +120,7 @@ def _download_report(request: HttpRequest, run: Run, form: str) -> HttpResponse:
         content = file_format.content(run)
     except EngineError as error:
         return render(request, "error.html", {"status": 409, "message": str(error)}, status=409)
-    response = HttpResponse(content, content_type=file_format.media)
-    response["Content-Disposition"] = f'attachment; filename="{file_format.filename(run)}"'
+    response = spreadsheet.download(file_format.filename(run), content, file_format.media)
     response["Content-Security-Policy"] = ONLY_ITSELF
     return response
 
@@ -132,7 +138,7 @@ def _public_share_or_404(token: str) -> Share:
 
 
 def _cached_for_share(
-    request: HttpRequest, link: Share, form: str, make: Callable[[], HttpResponse]
+    request: HttpRequest, link: Share, form: str, make: Callable[[], HttpResponseBase]
 ) -> HttpResponse:
     """Returns the response of `make` for a shared link. A new verdict, headline or note bypasses the cache."""
     run, last_note = link.run, link.run.report_notes.order_by("pk").last()
@@ -141,7 +147,7 @@ def _cached_for_share(
         return throttled(request, f"shared-report:{link.pk}:{version}:{form}", make)
 
 
-def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponse]) -> HttpResponse:
+def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponseBase]) -> HttpResponse:
     """Returns the response of `make`, which is cached under `key` for a minute.
 
     Anyone with a link can call this, so a process renders one response at a time. A long wait or line ends in a 503.
@@ -154,10 +160,18 @@ def throttled(request: HttpRequest, key: str, make: Callable[[], HttpResponse]) 
         busy["Retry-After"] = "5"
         return busy
     try:
-        response = cache.get(key) or make()
+        response = cache.get(key) or _read_whole(make())
         cache.set(key, response, SHARED_KEPT)
     finally:
         _render_lock.release()
+    return response
+
+
+def _read_whole(response: HttpResponseBase) -> HttpResponse:
+    """Returns a stream as a response that can be cached, and any other response as it is."""
+    if isinstance(response, StreamingHttpResponse):
+        return HttpResponse(response.getvalue(), headers=dict(response.items()))
+    assert isinstance(response, HttpResponse)
     return response
 
 

@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Any
 
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest
 from django.shortcuts import get_object_or_404
 from ninja import Field, Query, Router, Schema, Status
 
@@ -11,6 +11,7 @@ from apps.reports import services
 from apps.reports.files.exports import FORMATS
 from apps.reports.models import Note, Share
 from apps.runs.models import Run
+from apps.spreadsheet import download
 from chaosboard.api.answers import body, request_schema
 from chaosboard.api.lists import Listed, Page, page_or_all
 from engine.errors import BadInput, Problem, Refused
@@ -73,9 +74,7 @@ def report(request: HttpRequest, pk: int, form: str) -> Any:
     if not run.done:
         raise Refused(f"Run {pk} is still active.", "Try again after it ends.")
     chosen = FORMATS[form]
-    response = HttpResponse(chosen.content(run), content_type=chosen.media)
-    response["Content-Disposition"] = f'attachment; filename="{chosen.filename(run)}"'
-    return response
+    return download(chosen.filename(run), chosen.content(run), chosen.media)
 
 
 @router.get("/runs/{int:pk}/shares", response=ShareLinks, summary="List shared links of a report")

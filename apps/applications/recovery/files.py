@@ -1,17 +1,17 @@
 """A recovery report as PDF, CSV and JSON."""
 
-import io
 import json
-from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from itertools import chain
+from typing import Any, NamedTuple
 
-from django.http import HttpResponse
+from django.http import HttpResponseBase
 from django.utils.text import slugify
 
 from apps.applications.recovery.drawing import draw_chart
 from apps.applications.recovery.report import Report
 from apps.reports.files import pdf
-from apps.spreadsheet import Sheet
+from apps.spreadsheet import Content, download, format_rows
 from engine.errors import BadInput, Problem
 from engine.formats.json_object import Json
 
@@ -56,13 +56,12 @@ def _as_json(report: Report, is_public: bool) -> bytes:
     return json.dumps(as_data(report), indent=1, ensure_ascii=False).encode()
 
 
-def _as_csv(report: Report, is_public: bool) -> bytes:
-    sheet = Sheet(out := io.StringIO())
-    sheet.row(COLUMNS)
-    for row in _csv_rows(report):
-        cells = (row.get(column) for column in COLUMNS)
-        sheet.row(json.dumps(cell) if isinstance(cell, bool) else cell for cell in cells)
-    return out.getvalue().encode()
+def _as_csv(report: Report, is_public: bool) -> Iterator[bytes]:
+    return format_rows(chain([COLUMNS], map(_cells_of, _csv_rows(report))))
+
+
+def _cells_of(row: Json) -> Iterable[Any]:
+    return [str(cell).lower() if isinstance(cell, bool) else cell for cell in map(row.get, COLUMNS)]
 
 
 def _csv_rows(report: Report) -> Iterator[Json]:
@@ -92,7 +91,7 @@ class File(NamedTuple):
     """`write` also gets whether the file is for a shared link. It raises Refused if this host can't make a PDF."""
 
     media: str
-    write: Callable[[Report, bool], bytes]
+    write: Callable[[Report, bool], Content]
 
 
 FILES = {
@@ -102,11 +101,10 @@ FILES = {
 }
 
 
-def download_file(report: Report, form: str, *, is_public: bool = False) -> HttpResponse:
+def download_file(report: Report, form: str, *, is_public: bool = False) -> HttpResponseBase:
     """Raises BadInput or Refused."""
     if form not in FILES:
         raise BadInput([Problem("form", f"Unknown format. Use {', '.join(FILES)}.")])
     parts = ("recovery", slugify(report.document["application"]), report.period.first, report.period.last)
     name = "-".join(str(part) for part in (*parts, report.signed and f"signed-{report.signed.pk}") if part)
-    headers = {"Content-Disposition": f'attachment; filename="{name}.{form}"'}
-    return HttpResponse(FILES[form].write(report, is_public), FILES[form].media, headers=headers)
+    return download(f"{name}.{form}", FILES[form].write(report, is_public), FILES[form].media)

@@ -2,7 +2,7 @@
 
 from django.contrib import messages
 from django.contrib.auth.decorators import login_not_required
-from django.http import Http404, HttpRequest, HttpResponse
+from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase
 from django.shortcuts import get_object_or_404, redirect, render
 from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_POST, require_safe
@@ -81,7 +81,9 @@ def list_signed(request: HttpRequest) -> HttpResponse:
 
 
 @require_GET
-def export_report(request: HttpRequest, form: str, pk: int = 0, signed: int | None = None) -> HttpResponse:
+def export_report(
+    request: HttpRequest, form: str, pk: int = 0, signed: int | None = None
+) -> HttpResponseBase:
     try:
         return _download_file(request, _find_report(request, pk, signed), form)
     except BadInput as error:
@@ -90,7 +92,7 @@ def export_report(request: HttpRequest, form: str, pk: int = 0, signed: int | No
 
 def _download_file(
     request: HttpRequest, report: Report, form: str, *, is_public: bool = False
-) -> HttpResponse:
+) -> HttpResponseBase:
     if form not in files.FILES:
         raise Http404
     try:
@@ -149,7 +151,7 @@ def show_shared(request: HttpRequest, token: str, form: str = "") -> HttpRespons
     if link is None or form not in ("", *files.FILES):
         raise Http404
 
-    def answer() -> HttpResponse:
+    def answer() -> HttpResponseBase:
         if link.signed:
             report = Report.from_signed(link.signed)
         else:

@@ -5,7 +5,7 @@ from itertools import chain
 from typing import Any
 
 from django.db.models import QuerySet
-from django.http import HttpRequest, StreamingHttpResponse
+from django.http import HttpRequest, HttpResponseBase
 from django.views.decorators.http import require_GET
 
 from apps.accounts.visibility import as_this_request
@@ -14,7 +14,7 @@ from apps.runs import results
 from apps.runs.models import Figures, Run
 from apps.runs.pages import filters
 from apps.runs.templatetags.impact import impact_words
-from apps.spreadsheet import download
+from apps.spreadsheet import download, format_rows
 from engine.formats.text import shown
 
 FIGURES = ("detect", "recover", "recover_healed", "uncertainty", "availability", "readings")
@@ -30,8 +30,8 @@ MAX_NAMED = 1000  # runs that a query may name one by one
 
 
 @require_GET
-def export(request: HttpRequest) -> StreamingHttpResponse:
-    return download("runs.csv", rows(chosen(request)))
+def export(request: HttpRequest) -> HttpResponseBase:
+    return download("runs.csv", format_rows(rows(chosen(request))))
 
 
 def chosen(request: HttpRequest) -> QuerySet[Run]:

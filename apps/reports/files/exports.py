@@ -1,19 +1,24 @@
 """A report as a file. All of them say what the page says, from the same stored rows."""
 
-import io
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass
+from itertools import chain
+from typing import Any
 
+from apps.accounts.visibility import as_this_request
 from apps.reports import contents, figures, journeys
 from apps.reports.files import _pdf_summary, junit, pdf
 from apps.reports.files.rendering.process import take_turn
 from apps.runs.models import Run
-from apps.spreadsheet import Sheet
+from apps.spreadsheet import Content, format_rows
+from engine.formats.json_object import Json
 from engine.judge.result import Fault
+from engine.records.events import StoredEvent
 
 FIGURES = ("p50", "p99", "max")
 OF_CALLS = ("calls", "per_pass", "wait", "gave_up")
+BATCH = 500  # intervals that are read at once
 
 
 def as_json(run: Run) -> str:
@@ -24,36 +29,36 @@ def as_json(run: Run) -> str:
     return json.dumps(data, indent=1, ensure_ascii=False)
 
 
-def as_csv(run: Run) -> str:
+def as_csv(run: Run) -> Iterator[bytes]:
     """One row a figure: its key, its name, its value (seconds; shares from 0 to 1), and how people read it.
 
     Each lost or duplicated mark follows, with its time in the run as the value.
     """
-    out, result = io.StringIO(), contents.report(run)
-    sheet = Sheet(out)
-    sheet.row(["run", "key", "name", "value", "text"])
+    result = contents.report(run)
+    rows: list[list[Any]] = [["run", "key", "name", "value", "text"]]  # all are in the stored result
     for figure in figures.with_origin(result, run.origin):
         value = json.dumps(figure.value) if isinstance(figure.value, bool) else figure.value
-        sheet.row([run.pk, figure.key, figure.name, value, figure.text])
+        rows.append([run.pk, figure.key, figure.name, value, figure.text])
     for row in journeys.marks(result):
         name = f"{row.effect}: {row.what.lower()}"
-        sheet.row([run.pk, f"{row.kind}.{row.mark.mark}", name, row.mark.at, row.mark.time])
-    return out.getvalue()
+        rows.append([run.pk, f"{row.kind}.{row.mark.mark}", name, row.mark.at, row.mark.time])
+    return format_rows(rows)
 
 
-def as_intervals(run: Run) -> str:
+def as_intervals(run: Run) -> Iterator[bytes]:
     """CSV, one row an interval: what each probe and the workload saw, the active faults, and outgoing calls."""
-    intervals = contents.intervals(run)
-    probes = sorted({name for i in intervals for name in i["probes"]})
+    seen_probes: set[str] = set()
+    called: dict[str, None] = {}
+    for interval in _stream_intervals(run):  # any of them may add columns
+        seen_probes.update(interval["probes"])
+        called |= dict.fromkeys(own["to"] for own in interval.get("calls") or ())
+    probes, faults = sorted(seen_probes), contents.report(run).faults
     columns = ["start", "width"]
     columns += [f"{name} {key}" for name in probes for key in ("good", "total", *FIGURES)]
     columns += [f"operations {key}" for key in ("ok", "fail", "info", *FIGURES)]
-    called = list(dict.fromkeys(own["to"] for i in intervals for own in i.get("calls") or ()))
-    faults = contents.report(run).faults
-    out = io.StringIO()
-    sheet = Sheet(out)
-    sheet.row([*columns, "faults", *(f"to {to} {key}" for to in called for key in OF_CALLS)])
-    for interval in intervals:
+    columns += ["faults", *(f"to {to} {key}" for to in called for key in OF_CALLS)]
+
+    def row_of(interval: Json) -> list[Any]:
         row = [interval["t"], interval["width"]]
         for name in probes:
             reading = interval["probes"].get(name) or {}
@@ -62,8 +67,21 @@ def as_intervals(run: Run) -> str:
         row += [operations.get(key) for key in ("ok", "fail", "info", *FIGURES)]
         row.append("; ".join(_active(faults, interval["t"], interval["width"])))
         calls = {own["to"]: own for own in interval.get("calls") or ()}
-        sheet.row([*row, *(calls.get(to, {}).get(key) for to in called for key in OF_CALLS)])
-    return out.getvalue()
+        return [*row, *(calls.get(to, {}).get(key) for to in called for key in OF_CALLS)]
+
+    return format_rows(chain([columns], map(row_of, _stream_intervals(run))))
+
+
+def _stream_intervals(run: Run) -> Iterator[Json]:
+    """Returns the intervals as the present reader may see them, also after the request has ended."""
+
+    def read_batches() -> Iterator[list[StoredEvent]]:
+        last = 0
+        while events := run.shown_events(BATCH, kind="interval", n__gt=last):
+            last = events[-1]["n"]
+            yield events
+
+    return (event["data"] for events in as_this_request(read_batches()) for event in events)
 
 
 def _active(faults: Iterable[Fault], start: float, width: float) -> list[str]:
@@ -102,14 +120,14 @@ class Format:
     """`told` is what a person gets by it."""
 
     name: str
-    make: Callable[[Run], str | bytes]
+    make: Callable[[Run], str | Content]
     media: str
     ending: str
     told: str
 
-    def content(self, run: Run) -> bytes:
+    def content(self, run: Run) -> Content:
         made = self.make(run)
-        return made if isinstance(made, bytes) else made.encode()
+        return made.encode() if isinstance(made, str) else made
 
     def filename(self, run: Run) -> str:
         return f"run-{run.pk}{self.ending}"

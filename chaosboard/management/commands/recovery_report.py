@@ -7,6 +7,7 @@ from apps.applications import lookup
 from apps.applications.recovery.files import FILES
 from apps.applications.recovery.report import Report
 from apps.hours.periods import read_period
+from apps.spreadsheet import save_file
 from engine.errors import EngineError
 
 
@@ -30,7 +31,7 @@ class Command(BaseCommand):
         try:
             period = read_period(options["from"], options["to"])
             report = Report.from_present_figures(lookup.find(options["application"]).entry, period)
-            file.write_bytes(FILES[form].write(report, False))
+            save_file(file, FILES[form].write(report, False))
         except EngineError as error:
             raise CommandError(str(error), returncode=3) from None
         except OSError as error:

@@ -66,7 +66,7 @@ def test_every_form_of_a_report_names_them_after_they_are_gone(approved, schedul
                 "bob",
                 number,
             )
-        assert f"approved_by,Approver,bob,bob\r\n{run.pk},schedule," in exports.as_csv(run)
+        assert f"approved_by,Approver,bob,bob\r\n{run.pk},schedule," in b"".join(exports.as_csv(run)).decode()
         assert '<property name="approved_by" value="bob" />' in exports.as_junit(run)
 
 

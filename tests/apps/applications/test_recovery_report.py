@@ -109,7 +109,7 @@ def test_the_page_the_files_the_api_and_the_command_agree(url, shop, admin_clien
     assert admin_client.get(f"/api/v1{url[:-1]}").json() == data
     call_command("recovery_report", "shop", output=tmp_path / "report.json")
     assert json.loads((tmp_path / "report.json").read_text()) == data
-    rows = csv.DictReader(io.StringIO(admin_client.get(f"/api/v1{url}report/csv").text))
+    rows = csv.DictReader(io.StringIO(admin_client.get(f"/api/v1{url}report/csv").getvalue().decode()))
     runs = [row for row in rows if row["kind"] == "run"]
     assert sorted((row["name"], row["result"], row["requested_by"], row["version"]) for row in runs) == [
         ("cache is down", "Failed", "ada", "'=4.1"),

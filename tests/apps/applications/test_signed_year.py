@@ -23,7 +23,7 @@ SIGNED_AT = year.START + timedelta(days=100, hours=20)  # within the period, who
 
 def contents(report):
     files = {form: file.write(report, False) for form, file in FILES.items()}
-    return files | {"pdf": text_of_pdf(files["pdf"])}
+    return files | {"csv": b"".join(files["csv"]), "pdf": text_of_pdf(files["pdf"])}
 
 
 @pytest.mark.systems

@@ -61,7 +61,7 @@ def test_orders_that_arrive_after_the_run_are_late_and_the_others_are_lost_in_th
     assert run.headline.startswith(f"{missing} of ")
     assert run.headline.endswith("orders were lost or still queued")
     assert lost_writes() == ("Can't tell", None)
-    assert ",lost.cb" not in exports.as_csv(run)
+    assert ",lost.cb" not in b"".join(exports.as_csv(run)).decode()
     assert "looks for the missing test IDs" in admin_client.get(f"/runs/{run.pk}/report/").text
     assert not any(TOKEN.encode() in file.read_bytes() for file in run.directory.iterdir())
 

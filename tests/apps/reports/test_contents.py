@@ -172,11 +172,23 @@ def test_the_csv_of_intervals_has_a_row_an_interval_and_says_what_was_active(tmp
     run = finished(
         stored=result(faults=[fault]), events=[interval(1, 0.0), interval(2, 1.0), interval(3, 2.0)]
     )
-    rows = list(csv.DictReader(exports.as_intervals(run).splitlines()))
+    rows = list(csv.DictReader(map(bytes.decode, exports.as_intervals(run))))
     assert [row["start"] for row in rows] == ["0.0", "1.0", "2.0"]
     assert [row["faults"] for row in rows] == ["", "pause n1", ""]
     assert rows[0]["memory good"] == "9"
     assert rows[0]["operations ok"] == ""
+
+
+def test_the_intervals_are_read_while_their_csv_is_sent(admin_client, monkeypatch) -> None:
+    monkeypatch.setattr(exports, "BATCH", 2)
+    last = interval(5, 4.0)
+    last.data["probes"]["late"] = {"good": 7}
+    run = finished(events=[*(interval(n, n - 1.0) for n in range(1, 5)), last])
+    lines = admin_client.get(f"/api/v1/runs/{run.pk}/report/intervals").streaming_content
+    rows = csv.DictReader(map(bytes.decode, lines))
+    assert next(rows)["late good"] == ""
+    run.events.filter(n=3).delete()
+    assert [(row["start"], row["late good"]) for row in rows] == [("1.0", ""), ("3.0", ""), ("4.0", "7")]
 
 
 def test_html_needs_no_other_file_and_escapes(tmp_path: Path) -> None:

@@ -106,7 +106,9 @@ def test_a_shared_link_and_a_notification_quote_no_service(
     for form in ("", *exports.FORMATS):
         answer = admin_client.get(f"{link}{form}")
         assert (form, answer.status_code, re.findall(".{0,40}crimson", answer.text)) == (form, 200, [])
-        assert form == "intervals" or "crimson" in admin_client.get(f"/runs/{run.pk}/report/{form}").text
+        assert (
+            form == "intervals" or b"crimson" in admin_client.get(f"/runs/{run.pk}/report/{form}").getvalue()
+        )
     shown = words(Client().get(link).text)
     assert "n1 exited with status 1" in shown
     assert "Shared links don't include logs" in shown

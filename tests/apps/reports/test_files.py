@@ -141,7 +141,7 @@ def test_every_figure_has_a_key_of_its_own() -> None:
 @pytest.mark.django_db
 def test_a_spreadsheet_takes_no_text_of_a_csv_for_a_formula(state: Path) -> None:
     run = factories.run(state="done", headline="=1+1")
-    assert "'=1+1" in exports.as_csv(run)
+    assert "'=1+1" in b"".join(exports.as_csv(run)).decode()
 
 
 @pytest.mark.django_db

@@ -157,7 +157,7 @@ def test_a_note_of_the_live_page_is_in_no_export_and_no_shared_link(signed_in: C
     for form in FORMATS:
         for answer in (stranger.get(f"{link}{form}"), signed_in.get(f"/runs/{run.pk}/report/{form}")):
             assert answer.status_code == 200
-            content = answer.content
+            content = answer.getvalue()
             if "pdf" in form:
                 content = subprocess.check_output(["pdftotext", "-", "-"], input=content)
             assert b"Acme" not in content, form

@@ -92,7 +92,7 @@ def test_late_work_is_charted_and_exported():
         re.findall(r"(?i)users unaffected|no outage|noticed nothing", part(page, 'id="timeline"', "section"))
         == []
     )
-    assert "journey.order.stored.delay," in exports.as_csv(run)
+    assert "journey.order.stored.delay," in b"".join(exports.as_csv(run)).decode()
 
 
 def test_a_timeline_does_not_call_users_unaffected_beside_a_loss():

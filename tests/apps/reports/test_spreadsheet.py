@@ -1,10 +1,9 @@
 import ast
-import io
 from pathlib import Path
 
 import pytest
 
-from apps.spreadsheet import Sheet
+from apps.spreadsheet import format_rows
 from engine import ROOT
 
 
@@ -12,13 +11,12 @@ from engine import ROOT
     "text", ["=1+1", "+1", "-1", "@x", "\t=1", "\r=1", "\n=1", "  =1", "＝1", "=cmd|' /C calc'!A0"]
 )
 def test_a_formula_stays_a_text(text: str) -> None:
-    out = io.StringIO()
-    Sheet(out).row([text, -1, "a=b"])
-    assert out.getvalue().strip('"').startswith("'")
-    assert out.getvalue().endswith(",-1,a=b\r\n")
+    (line,) = format_rows([[text, -1, "a=b"]])
+    assert line.strip(b'"').startswith(b"'")
+    assert line.endswith(b",-1,a=b\r\n")
 
 
-def test_every_csv_is_written_by_a_sheet() -> None:
+def test_every_csv_is_written_by_one_module() -> None:
     importing = [
         str(path.relative_to(ROOT))
         for path in [*Path(ROOT, "apps").rglob("*.py"), *Path(ROOT, "chaosboard").rglob("*.py")]

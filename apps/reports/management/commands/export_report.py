@@ -5,6 +5,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 
 from apps.reports.files.exports import FORMATS
 from apps.runs.models import Run
+from apps.spreadsheet import save_file
 from engine.errors import EngineError
 
 
@@ -29,7 +30,7 @@ class Command(BaseCommand):
         if not run.done:
             raise CommandError(f"Run {run.pk} is still active. Export it after it ends.", returncode=3)
         try:
-            Path(options["output"]).write_bytes(FORMATS[options["format"]].content(run))
+            save_file(Path(options["output"]), FORMATS[options["format"]].content(run))
         except EngineError as error:
             raise CommandError(str(error), returncode=3) from None
         except OSError as error:
