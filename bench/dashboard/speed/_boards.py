@@ -23,6 +23,7 @@ DATABASES = ("sqlite", "postgres")
 SIZES = {"usual": (30, 1_000), "large": (300, 10_000)}  # services and runs
 BASE = "base"  # the data of `make dev`, to which each size adds
 HERE = Path(__file__).parent
+MANUAL = "docs/_build"
 # With one process for each query, its processor time is that of the query.
 POSTGRES_SETTINGS = "-c fsync=off -c autovacuum=off -c max_parallel_workers_per_gather=0 -c max_wal_size=4GB"
 
@@ -74,6 +75,7 @@ def check_out(commit: str, folder: Path) -> Path:
         files = subprocess.check_output([*git, "archive", commit])
         subprocess.run(["tar", "-x"], cwd=code, input=files, check=True)
         (code / ".venv").symlink_to(sys.prefix)
+        (code / MANUAL).symlink_to(ROOT / MANUAL)  # or its first page would build one
     shutil.copytree(HERE, code / HERE.relative_to(ROOT), dirs_exist_ok=True)
     return folder
 
@@ -86,6 +88,8 @@ class Boards:
 
     def time(self, database: str, size: str, only: str, rounds: int) -> dict[str, Any]:
         """Works on a copy of the state directory, since no transaction restores its files."""
+        compile_sources = [sys.executable, "-m", "compileall", "-q", "apps", "chaosboard", "engine"]
+        subprocess.run(compile_sources, cwd=self.code, check=False)
         seeded = self._seed(database, size)
         with tempfile.TemporaryDirectory(prefix="chaosboard-") as folder:
             state, figures = shutil.copytree(seeded, Path(folder, "state")), Path(folder, "figures.json")

@@ -80,7 +80,7 @@ def main() -> None:
     output.write_text("{}")
     for name, kind, measure in find_measurements(output.parent):
         if only.search(name):
-            figures[name] = {"kind": kind, **on_large_stack(partial(fastest, measure, rounds))}
+            figures[name] = {"kind": kind, **on_large_stack(partial(fastest, measure, rounds, kind))}
             if only.pattern:  # it may leave out the formats that an export has
                 figures[name].pop("export", None)
             output.write_text(json.dumps(figures))
@@ -123,14 +123,15 @@ def find_measurements(folder: Path) -> Iterator[tuple[str, str, Callable[[], Fig
         yield f"chaosboard {line}", COMMAND, partial(time_command, line, problem, folder)
 
 
-def fastest(measure: Callable[[], Figure], rounds: int) -> Figure:
-    """The first call also imports modules and reads templates, so it counts only if it is the fastest."""
+def fastest(measure: Callable[[], Figure], rounds: int, kind: str) -> Figure:
+    """A first request also imports modules and reads templates, so it is always repeated. A command starts anew each time."""
+    least = 1 if kind == COMMAND else 2
     signal.alarm(PATIENCE)
     try:
         found = [measure()]
         if "seconds" not in found[0]:
             return found[0]
-        while len(found) <= rounds and (len(found) == 1 or found[-1]["seconds"] < ENOUGH):
+        while len(found) <= rounds and (len(found) < least or found[-1]["seconds"] < ENOUGH):
             found.append(measure())
     except Exception as error:  # the table names it, and the others are still timed
         return {"problem": str(error) if isinstance(error, NotTimed) else repr(error)}
