@@ -9,6 +9,7 @@ from django.views.decorators.http import require_POST, require_safe
 
 from apps import paging
 from apps.assessments import finding_list, services
+from apps.assessments.finding_list.comparison import before_and_after
 from apps.assessments.models import Finding, FindingEvent
 from apps.assessments.page import data_loss, traced
 from apps.assessments.page_parts import pages, pages_charts
@@ -78,7 +79,7 @@ def finding(request: HttpRequest, pk: int) -> HttpResponse:
         if verification and verification.is_active:
             return render(request, "assessments/findings/_verification.html", context)
         return HttpResponse(headers={"HX-Refresh": "true"})
-    sides, history = finding_list.before_and_after(row), list(row.history.all())
+    sides, history = before_and_after(row), list(row.history.all())
     context |= {
         "card": pages.Card(found, row, None if sides else pages_charts.drawings([found]).get(found.key)),
         "sides": sides,

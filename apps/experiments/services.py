@@ -34,7 +34,6 @@ from engine.experiment.privileges import of_experiment
 from engine.experiment.reader import Reader
 from engine.formats import document as documents
 from engine.formats import units
-from engine.formats.yaml_rewriting import rewrite
 from engine.parameters import privileges
 from engine.secrets import SEALED_PART
 from engine.target.connection import DESTINATIONS
@@ -198,6 +197,8 @@ def read(
 
     YAML keeps its comments. A document gets those of `source`, the YAML that it was made from.
     """
+    from engine.formats.yaml_rewriting import rewrite  # too slow for the start of every command
+
     document = foreign.to_own(document, environment)
     if isinstance(document, str):
         data, lines = load(document)

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from django.db import IntegrityError, transaction
 from django.utils import timezone
@@ -31,9 +31,11 @@ from engine.formats.json_object import Json
 from engine.inspection.dependencies import call_traffic
 from engine.journeys import Effect, Request, trial
 from engine.journeys import Journey as Definition
-from engine.journeys.recording import replay
 from engine.runtime import extras
 from engine.target import Target as EngineTarget
+
+if TYPE_CHECKING:
+    from engine.journeys.recording.replay import Proof
 
 MONITOR = "monitor"  # the key of a journey that only the board knows
 INTERVALS = (5.0, 86400.0)  # seconds between two passes of the monitor: the shortest and the longest
@@ -289,10 +291,10 @@ def _end_pause(working: Definition, target: Target) -> None:
             tell_monitor(target)
 
 
-def prove(
-    checked: Checked, target: Target, *, is_proposed: bool = False, by: By | None = None
-) -> replay.Proof:
+def prove(checked: Checked, target: Target, *, is_proposed: bool = False, by: By | None = None) -> "Proof":
     """Sends several passes, corrects the journey and searches its effects. Raises an EngineError as `try_once` does."""
+    from engine.journeys.recording import replay  # too slow for the start of every command
+
     service, document = target.to_engine(), checked.definition.to_dict()
     others = [row.to_engine() for row in dict.fromkeys([*checked.others, *_stores(target)]) if row != target]
     extras.install(other.kind for other in others)

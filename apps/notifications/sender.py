@@ -15,7 +15,7 @@ from apps.notifications.message import Entry, Message, size
 from apps.notifications.models import Delivery, Severity
 from engine import credentials
 from engine.errors import BadInput, EngineError
-from engine.wire import WireError, web
+from engine.wire import WireError
 
 ALERT_KEYS = {  # for each pager, the attribute of Apprise's service that names an alert
     "pagerduty": "dedup",
@@ -113,6 +113,8 @@ def _send(sealed: str, letter: _Letter) -> tuple[bool, str]:
 
 def _send_once(service: Any, url: str, place: int, letter: _Letter) -> tuple[bool, str]:
     """To one of the services of a URL, unless an earlier attempt has reached it."""
+    from engine.wire import web  # loads httpx, which most commands don't need
+
     name, attempt = f"{url} {place}", letter.attempt
     if attempt.has_reached(name):
         return True, "Sent in an earlier attempt."
@@ -214,6 +216,8 @@ def _notify(service: Any, letter: _Letter) -> tuple[bool, str]:
 
 
 def _post(url: str, letter: _Letter) -> tuple[bool, str]:
+    from engine.wire import web
+
     room = letter.room(MAX_WEBHOOK)
     title, text = letter.message.fitted(message.PLAIN, lambda *parts: size("".join(parts)) <= room, room)
     entries = letter.message.entries
@@ -233,6 +237,8 @@ def _post(url: str, letter: _Letter) -> tuple[bool, str]:
 def _close_by_alias(service: Any, note: str) -> tuple[bool, str]:
     """In Opsgenie or Jira. Apprise closes only alerts that it remembers in a file, and another host may have opened this one."""
     from apprise.plugins import jira, opsgenie
+
+    from engine.wire import web
 
     regions = jira.JIRA_API_LOOKUP if isinstance(service, jira.NotifyJira) else opsgenie.OPSGENIE_API_LOOKUP
     url = f"{regions[service.region_name]}/{service.alias}/close?identifierType=alias"

@@ -17,6 +17,7 @@ from apps.runs.scoring import later_looks, rejudge
 from engine import state
 from engine.drivers import Message
 from engine.errors import Refused, to_answer
+from engine.run import runner as runner  # so that no run waits for this import
 from engine.runtime.installation import MANAGE
 from engine.undo import remote as far_end
 

@@ -16,7 +16,7 @@ from apps.runs.models import Run
 from engine.formats.json_object import Json
 from engine.formats.text import capitalize
 from engine.judge.result import Fault, Result
-from engine.wire import WireError, web
+from engine.wire import WireError
 
 RETRY_AFTER = timedelta(minutes=1)
 MAX_DELAY = timedelta(minutes=10)  # after which people are told
@@ -59,6 +59,8 @@ def send_due(now: datetime | None = None) -> int:
 
 def _send_annotations(run: Run) -> None:
     """Sends the faults that Grafana lacks. Raises WireError."""
+    from engine.wire import web  # loads httpx, which most commands don't need
+
     if not _grafana():
         return
     url = f"{settings.GRAFANA_URL}/api/annotations"

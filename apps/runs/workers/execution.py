@@ -1,6 +1,7 @@
 """Performs a run in a worker, and ends the runs of workers that have died.
 
 A worker enters at `execute`. The tick calls `reap`, which is known as the reaper.
+The engine's runner is imported where it is used, since every command loads this module. A worker has it from its start.
 """
 
 import logging
@@ -44,7 +45,6 @@ from engine.host import locks, reserves
 from engine.judge.result import Result, beyond_headline, not_started
 from engine.records.ending import ending_of, last_events
 from engine.records.events import Verdict, read
-from engine.run import conclusion, runner
 from engine.runtime import extras
 from engine.target import Target
 
@@ -58,11 +58,13 @@ Perform = Callable[..., Result]
 log = logging.getLogger(__name__)
 
 
-def execute(run_id: int, perform: Perform = runner.run) -> None:
+def execute(run_id: int, perform: Perform | None = None) -> None:
     """Claims a queued run, performs it with the engine, and stores its result.
 
     It does nothing if the run can't be claimed, so a message that arrives twice is harmless.
     """
+    from engine.run import runner
+
     if worker_shutdown.requested():
         return
     waiting = Run.objects.filter(pk=run_id, state=Run.State.QUEUED).first()
@@ -76,7 +78,7 @@ def execute(run_id: int, perform: Perform = runner.run) -> None:
         if abs(offset := clock_offset()) > MAX_CLOCK_OFFSET:
             recorder.note(_describe_clock_offset(offset))
         try:
-            result = _run_experiment(run, recorder, perform)
+            result = _run_experiment(run, recorder, perform or runner.run)
         except EngineError as error:
             result = conclude(run, recorder, "failed", str(error))
         except Exception:  # a bug in chaosboard must still end the run
@@ -105,6 +107,8 @@ def end_expired_runs() -> None:
 
 def why_waiting(run: Run) -> str:
     """Returns why a queued run can't begin on this host, such as a locked service or a full disk, or else ""."""
+    from engine.run import runner
+
     name, environment = run.target_document["name"], run.target.environment.name
     if runner.is_in_use(state_directory(), name, environment):
         return f"Another process is still running an experiment on {name}. Look for a hung worker, or a run in a terminal."
@@ -198,6 +202,8 @@ def conclude(run: Run, recorder: Recorder, ending: str, reason: str) -> Result:
 
     A run without files has never begun. If another process has taken the run over, the result is empty.
     """
+    from engine.run import conclusion
+
     if recorder.lost:
         undo.heal_all(state_directory(), run=str(run.pk))
         return Result()
