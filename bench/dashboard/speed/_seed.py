@@ -48,6 +48,9 @@ Involved = dict[int, list[Any]]  # by the key of a service
 
 def main() -> None:
     call_command("migrate", verbosity=0, skip_checks=True)
+    if connection.vendor == "sqlite":  # its log would get a gigabyte, and is back with the next connection
+        for setting in ("journal_mode = MEMORY", "synchronous = OFF", "cache_size = -500000"):
+            connection.cursor().execute(f"PRAGMA {setting}")
     if size := sys.argv[1:]:
         with transaction.atomic():
             add_year(*map(int, size))
