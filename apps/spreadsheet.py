@@ -25,7 +25,10 @@ def format_rows(rows: Iterable[Iterable[Any]]) -> Iterator[bytes]:
     """Yields a line for each row. A text that would be run gets a quote in front."""
     writer = csv.writer(Echo())
     for row in rows:
-        yield writer.writerow([_quote_formula(cell) if isinstance(cell, str) else cell for cell in row])
+        cells = [
+            _quote_formula(cell) if isinstance(cell, str) and not cell[:1].isalnum() else cell for cell in row
+        ]
+        yield writer.writerow(cells)
 
 
 def _quote_formula(text: str) -> str:

@@ -71,6 +71,7 @@ def _day(text: str) -> datetime | None:
 def rows(found: QuerySet[Entry]) -> Iterator[Iterable[Any]]:
     """A row for each changed value, or one for an entry without any."""
     yield COLUMNS
+    words = dict(Entry.Action.choices)  # `get_action_display` would build them for each entry
     for entry in chain.from_iterable(in_batches(found, 500)):
         facts = (
             entry.at.astimezone(UTC).isoformat(),
@@ -81,7 +82,7 @@ def rows(found: QuerySet[Entry]) -> Iterator[Iterable[Any]]:
             entry.kind,
             entry.name,
         )
-        action_text = entry.get_action_display()
+        action_text = words.get(entry.action, entry.action)
         for value, (before, after) in entry.changes.items() or [("", ("", ""))]:
             sides = ("" if side is None else plain(side) for side in (before, after))
             yield (*facts, value, *sides, action_text)

@@ -194,7 +194,8 @@ def _hosts(alive: list[Process]) -> Iterator[Part]:
 def _queue() -> Part:
     """Runs that wait although their service is free."""
     now = timezone.now()
-    waiting = Run.objects.filter(has_free_services(), state=Run.State.QUEUED)
+    queued = Run.objects.filter(state=Run.State.QUEUED)
+    waiting = queued.filter(has_free_services()) if queued.exists() else queued.none()
     oldest = waiting.aggregate(oldest=Min("created_at"))["oldest"]
     if oldest is None:
         return Part("Queue", OK, "No run is waiting for a worker")

@@ -60,13 +60,17 @@ def store(test_list: ListOfTests, planned: Planned) -> None:
     with everything(), transaction.atomic():
         offered = store_tests(test_list, plan, plan.steps, involved)
         missing = [row for key, row in questions_of(test_list).items() if key not in offered]
+        kept = [row for row in missing if row.state != ListedTest.State.PROPOSED]
         for row in missing:
             if row.state == ListedTest.State.PROPOSED:
                 row.delete()
-            else:
-                gap = selection.why_not_planned(plan, place_of(row))
-                row.problem = as_team_reads(f"{gap.reason} {gap.remedy}".rstrip(), test_list, involved)
-                row.save(update_fields=["problem"])
+        gaps = [selection.why_not_planned(plan, place_of(row)) for row in kept]
+        problems = _all_as_team_reads(
+            [f"{gap.reason} {gap.remedy}".rstrip() for gap in gaps], test_list, involved
+        )
+        for row, problem in zip(kept, problems, strict=True):
+            row.problem = problem
+            row.save(update_fields=["problem"])
         ListOfTests.objects.filter(pk=test_list.pk).update(
             planned_for=checksum_of_map(test_list), warnings=_warnings_about_places(test_list, planned)
         )
@@ -100,7 +104,9 @@ def store_tests(
     existing = set(
         Target.objects.filter(pk__in=[each["key"] for each in involved]).values_list("pk", flat=True)
     )
-    for test in selection.tests_in(plan, steps):
+    tests = list(selection.tests_in(plan, steps))
+    warnings = _all_as_team_reads([_warning_of(test.step) for test in tests], test_list, involved)
+    for test, warning in zip(tests, warnings, strict=True):
         caller, dependency, question = key = key_of(test.place, involved)
         if not existing.issuperset((caller, dependency)):
             continue
@@ -110,7 +116,7 @@ def store_tests(
         if not (only_new and row.pk):
             row.pattern, row.duration, row.problem = test.pattern, test.duration, ""
             row.needed = sorted(agreed_kills.of_steps([test.step], involved))
-            row.warning = as_team_reads(_warning_of(test.step), test_list, involved)
+            row.warning = warning
             row.save(update_fields=_OF_PLAN if row.pk else None)
     return found
 
@@ -120,10 +126,15 @@ _OF_PLAN = ("pattern", "duration", "problem", "needed", "warning")
 
 def as_team_reads(text: str, test_list: ListOfTests, involved: Iterable[Involved]) -> str:
     """Returns the text with neutral names for the services of other teams."""
-    if not text:
-        return ""
+    return _all_as_team_reads([text], test_list, list(involved))[0]
+
+
+def _all_as_team_reads(
+    texts: Sequence[str], test_list: ListOfTests, involved: Sequence[Involved]
+) -> list[str]:
+    """Looks up only once which services the team sees."""
     with as_team_of(test_list.entry):
-        return str(veiled.shown({"reason": text}, list(involved))["reason"])
+        return [text and str(veiled.shown({"reason": text}, involved)["reason"]) for text in texts]
 
 
 def _warning_of(step: Step) -> str:

@@ -3,9 +3,12 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
+from itertools import starmap
 from typing import NamedTuple
 
-from django.db.models import Q
+import orjson
+from django.db.models import Q, TextField
+from django.db.models.functions import Cast
 from django.utils import timezone
 
 from apps import rows
@@ -19,7 +22,6 @@ from engine.formats.json_object import Json
 RECENT = timedelta(minutes=5)  # for which a figure counts as current: samples may wait 3 min for the database
 MARGIN = 15.0  # seconds by which a stored sample can seem late: its slot begins up to 10 s before it
 DAY = timedelta(days=1)
-FOREVER = 2**40  # seconds, as the width of a single slot
 Place = tuple[int, str]  # the key of a service, and the name of its node
 
 
@@ -73,11 +75,8 @@ def read(buckets: Q, width: int) -> Iterator[NodeSample]:
 def latest(keys: Collection[int] | None = None) -> dict[Place, Figures]:
     """By service and node; of all services that the reader may see, without `keys`."""
     now, chosen = timezone.now(), Q() if keys is None else Q(target__in=keys)
-    figures = {
-        (key, node): Figures(restarts=slot.restarts)
-        for key, node, _, slot in read(between(Bucket.Span.HOUR, now - DAY, now) & chosen, FOREVER)
-        if slot.memory is not None or slot.restarts
-    }
+    restarts = _count_restarts(between(Bucket.Span.HOUR, now - DAY, now) & chosen)
+    figures = {place: Figures(restarts=restarts[place]) for place in sorted(restarts)}
     sampled_at: dict[Place, float] = {}
     for key, node, at, slot in read(
         between(Bucket.Span.MINUTE, now - RECENT, now) & chosen, WIDTHS[Bucket.Span.MINUTE]
@@ -94,6 +93,17 @@ def latest(keys: Collection[int] | None = None) -> dict[Place, Figures]:
     if figures:
         _drop_outdated(figures, sampled_at, chosen, now.timestamp())
     return figures
+
+
+def _count_restarts(buckets: Q) -> dict[Place, int]:
+    """Leaves out the nodes whose process was never seen. Django would take longer to decode the rows than to find them."""
+    restarts: dict[Place, int] = defaultdict(int)
+    for key, nodes in NodeBucket.objects.filter(buckets).values_list("target_id", Cast("nodes", TextField())):
+        for node, slots in orjson.loads(nodes).items():
+            for slot in starmap(Slot, slots.values()):
+                if slot.memory is not None or slot.restarts:
+                    restarts[key, node] += slot.restarts
+    return restarts
 
 
 def _drop_outdated(

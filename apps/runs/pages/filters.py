@@ -196,13 +196,18 @@ def page(
 ) -> Page:
     """The runs below number `before`, or above `after`: an offset would make the last pages slow."""
     if after is not None:
-        fetched = list(rows.filter(pk__gt=after).order_by("pk")[: size + 1])
+        fetched = _first_runs(rows.filter(pk__gt=after).order_by("pk"), size + 1)
         runs = fetched[:size][::-1]
         return Page(runs, runs[-1].pk if runs else None, runs[0].pk if len(fetched) > size else None)
-    fetched = list((rows if before is None else rows.filter(pk__lt=before))[: size + 1])
+    fetched = _first_runs(rows if before is None else rows.filter(pk__lt=before), size + 1)
     runs = fetched[:size]
     newer = runs[0].pk if before is not None and runs else None
     return Page(runs, runs[-1].pk if len(fetched) > size else None, newer)
+
+
+def _first_runs(rows: QuerySet[Run], count: int) -> list[Run]:
+    """Chooses them by their keys alone. A database that has to sort would read the result of every match."""
+    return list(rows.filter(pk__in=rows.values("pk")[:count]))
 
 
 def with_tags(runs: list[Run]) -> list[Run]:
