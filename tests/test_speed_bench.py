@@ -56,3 +56,21 @@ def test_the_benchmark_fails_for_what_is_slow_grows_or_was_not_timed() -> None:
         "large: NOT TIMED refused: 409",
         "large: NOT TIMED /report/{form}: it has none of the formats",
     ]
+
+
+def test_the_summary_has_the_figures_of_the_goals() -> None:
+    def figures(page: float, command: float) -> dict[str, dict[str, object]]:
+        return {
+            "/runs/": {"kind": _table.PAGE, "seconds": page},
+            "/audit/": {"kind": _table.PAGE, "seconds": 0.1},
+            "/new/": {"kind": _table.PAGE, "problem": "404"},
+            "chaosboard list": {"kind": _table.COMMAND, "seconds": command},
+        }
+
+    ours, peer = {"usual": figures(0.1, 1), "large": figures(0.3, 1)}, {"large": figures(0.1, 4)}
+    assert list(_table.summarize({_table.OURS: ours, _table.PEER: peer})) == [
+        "ours: 2 pages and API calls, median 200 ms, 1 above 200 ms, worst 300 ms: /runs/",
+        "ours: worst growth of any page, 3.0 times: /runs/",
+        "peer: 2 pages and API calls, median 100 ms, 0 above 200 ms, worst 100 ms: /runs/",
+        "chaosboard list: 1000 ms, 0.25 of the peer's 4000 ms",
+    ]
