@@ -1,5 +1,6 @@
 import argparse
 import json
+import signal
 import sys
 import tempfile
 from contextlib import ExitStack
@@ -27,6 +28,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> int:
     asked = parse_arguments()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that PostgreSQL is stopped
     databases, sizes = asked.database or DATABASES, asked.size or list(SIZES)
     with ExitStack() as stack:
         folder = asked.keep or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="chaosboard-")))
